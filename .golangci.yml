@@ -163,7 +163,7 @@ linters:
             - k8s.io/apimachinery
         guard:
           list-mode: strict
-          files: ["**/internal/cli/guard/*.go", "!$test"]
+          files: ["**/internal/exec/guard/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/boottime$
@@ -207,14 +207,14 @@ linters:
         # Every container that runs podlease exec has a copy of these.
         execcmd:
           list-mode: strict
-          files: ["**/cmd/podlease-exec/*.go", "**/internal/cli/execcmd/*.go", "**/internal/cli/exit/*.go", "!$test"]
+          files: ["**/cmd/podlease-exec/*.go", "**/internal/exec/execcmd/*.go", "**/internal/exit/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/boottime$
-            - github.com/podlease/podlease/internal/cli/execcmd$
-            - github.com/podlease/podlease/internal/cli/exit$
-            - github.com/podlease/podlease/internal/cli/guard$
-            - github.com/podlease/podlease/internal/cli/probe$
+            - github.com/podlease/podlease/internal/exec/execcmd$
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/exec/guard$
+            - github.com/podlease/podlease/internal/probe$
             - github.com/podlease/podlease/internal/settings$
             - github.com/podlease/podlease/internal/sidecar/statusapi$
             - github.com/podlease/podlease/pkg/election$
@@ -225,7 +225,7 @@ linters:
           allow: [$gostd]
         probe:
           list-mode: strict
-          files: ["**/internal/cli/probe/*.go", "!$test"]
+          files: ["**/internal/probe/*.go", "!$test"]
           allow: [$gostd]
         webhook-and-controllers:
           list-mode: strict

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/podlease/podlease/internal/cli/execcmd"
+	"github.com/podlease/podlease/internal/exec/execcmd"
 	"github.com/podlease/podlease/internal/settings"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/podlease/podlease/internal/cli/execcmd"
-	"github.com/podlease/podlease/internal/cli/exit"
+	"github.com/podlease/podlease/internal/exec/execcmd"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
 )
 

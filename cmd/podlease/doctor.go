@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/podlease/podlease/internal/cli/exit"
 	"github.com/podlease/podlease/internal/cli/installation"
 	"github.com/podlease/podlease/internal/cli/survey"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )

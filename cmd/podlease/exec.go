@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/podlease/podlease/internal/cli/execcmd"
+	"github.com/podlease/podlease/internal/exec/execcmd"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/settings/nodes"
 	"github.com/podlease/podlease/pkg/election"

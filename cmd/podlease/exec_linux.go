@@ -6,8 +6,8 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/boottime"
-	"github.com/podlease/podlease/internal/cli/execcmd"
-	"github.com/podlease/podlease/internal/cli/guard"
+	"github.com/podlease/podlease/internal/exec/execcmd"
+	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"

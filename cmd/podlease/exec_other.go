@@ -5,7 +5,7 @@ package main
 import (
 	"context"
 
-	"github.com/podlease/podlease/internal/cli/execcmd"
+	"github.com/podlease/podlease/internal/exec/execcmd"
 )
 
 // run returns the error that podlease exec works only on Linux.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/podlease/podlease/internal/cli/execcmd"
-	"github.com/podlease/podlease/internal/cli/exit"
+	"github.com/podlease/podlease/internal/exec/execcmd"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
 )
 

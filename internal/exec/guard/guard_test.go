@@ -16,7 +16,7 @@ import (
 
 	"github.com/go-logr/logr"
 
-	"github.com/podlease/podlease/internal/cli/guard"
+	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/pkg/election"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/cli/probe"
+	"github.com/podlease/podlease/internal/probe"
 )
 
 // running reports whether a process exists and is not a zombie, see proc_pid_stat(5).

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/cli/exit"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
 )
 

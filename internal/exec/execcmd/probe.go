@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/podlease/podlease/internal/cli/exit"
-	"github.com/podlease/podlease/internal/cli/probe"
+	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/settings"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/podlease/podlease/internal/cli/guard"
+	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/pkg/election"
 )
 

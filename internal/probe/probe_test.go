@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/cli/probe"
+	"github.com/podlease/podlease/internal/probe"
 )
 
 // check probes a target once, with a long timeout for an overloaded machine.

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/podlease/podlease/internal/cli/guard"
+	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/election"
 )

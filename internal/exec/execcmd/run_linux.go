@@ -10,9 +10,9 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/boottime"
-	"github.com/podlease/podlease/internal/cli/exit"
-	"github.com/podlease/podlease/internal/cli/guard"
-	"github.com/podlease/podlease/internal/cli/probe"
+	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/probe"
 )
 
 // Opener returns the leadership that the command needs. The caller must call end.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/boottime"
-	"github.com/podlease/podlease/internal/cli/guard"
+	"github.com/podlease/podlease/internal/exec/guard"
 )
 
 func TestAlarmRingsAtItsTime(t *testing.T) {
