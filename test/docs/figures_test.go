@@ -3,7 +3,6 @@ package docs_test
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,8 +10,67 @@ import (
 	"github.com/podlease/podlease/internal/settings"
 )
 
-// All times in docs/guarantees.md must follow from the default settings.
+// Each time in docs/guarantees.md must stand in a phrase that says which time it is. So a wrong time
+// fails, even if it is right in another place.
 func TestFiguresFollowFromTheDefaults(t *testing.T) {
+	text := strings.Join(strings.Fields(read(t, root+"/docs/guarantees.md")), " ")
+	for _, want := range append(derivedFigures(defaultLease(t)), fixedFigures()...) {
+		if !strings.Contains(text, want) {
+			t.Errorf("docs/guarantees.md does not say %q", want)
+		}
+		text = strings.ReplaceAll(text, want, "…")
+	}
+	for _, rest := range regexp.MustCompile(`.{0,40}\b[0-9.]+ m?s\b.{0,20}`).FindAllString(text, -1) {
+		t.Errorf("docs/guarantees.md: %q: correct this time, or add its phrase to this test", rest)
+	}
+}
+
+// derivedFigures returns the phrases whose times follow from the settings.
+func derivedFigures(l settings.Lease) []string {
+	deadline := l.TTL - l.TTL/100
+	active := deadline - l.StopBudget
+	// The last renewal was up to one renew interval before a fault.
+	afterFault := func(d time.Duration) string { return seconds(d-l.RenewInterval) + " to " + seconds(d) }
+	ttl, budget, quarantine := seconds(l.TTL), seconds(l.StopBudget), seconds(l.Quarantine)
+	return []string{
+		"TTL " + ttl + ", renew interval " + seconds(l.RenewInterval) + ", stop budget " + budget,
+		"node timeout " + seconds(l.NodeTimeout) + ", quarantine " + quarantine,
+		"0 " + seconds(active) + " " + seconds(deadline) + " " + ttl,
+		"grants no new lease for " + quarantine,
+		"blocks it for " + ttl,
+		"a stop budget, " + budget,
+		"then " + afterFault(l.TTL),
+		afterFault(l.TTL) + ", and one attempt",
+		"loop hangs | " + ttl,
+		"it stops " + afterFault(active) + " after the cut",
+		"another candidate is active " + afterFault(l.TTL),
+		"from " + afterFault(active) + " after the second failure",
+		"; " + quarantine + " more if the nodes restarted",
+		"without a holder | " + quarantine,
+		"cannot reach the API server | " + seconds(3*l.RenewInterval),
+		"otherwise up to " + ttl,
+		"ignores SIGTERM | " + budget,
+		"up to " + seconds(active) + " after it wakes",
+		"next renewal, at most " + seconds(l.RenewInterval+l.NodeTimeout),
+	}
+}
+
+// fixedFigures returns the phrases whose times are the same for every lease. The tests in
+// evidence.txt check them.
+func fixedFigures() []string {
+	return []string{
+		"exits at once | at most 1.5 s",
+		"`--drain-timeout` (25 s)",
+		"label in a hand-over | 1 s more",
+		"up to 1 s more if one arrives",
+		"round trips, at most 1 s more",
+		"restores it within 1 s",
+		"does not run for 3 s",
+	}
+}
+
+func defaultLease(t *testing.T) settings.Lease {
+	t.Helper()
 	var lease settings.Lease
 	flags := settings.NewFlags("figures")
 	lease.AddFlags(flags)
@@ -22,32 +80,7 @@ func TestFiguresFollowFromTheDefaults(t *testing.T) {
 	if _, err := lease.Complete(flags); err != nil {
 		t.Fatal(err)
 	}
-	deadline := lease.TTL - lease.TTL/100
-	active := deadline - lease.StopBudget
-	follow := []string{
-		seconds(lease.TTL), seconds(lease.RenewInterval), seconds(lease.StopBudget), seconds(lease.Quarantine),
-		seconds(deadline),
-		seconds(active),                                  // from the last renewal to the end of being active
-		seconds(active - lease.RenewInterval),            // the same, if the next renewal was due
-		seconds(lease.TTL - lease.RenewInterval),         // until the keys expire, if the next renewal was due
-		seconds(lease.RenewInterval + lease.NodeTimeout), // until the holder notices a failed node
-		seconds(lease.NodeTimeout),
-		seconds(3 * lease.RenewInterval), // until a holder without a fencing token gives up
-		"1 s", "25 s",                    // to update a role label, and --drain-timeout
-		"3 s",   // how long an app container may be down before the controller moves the role
-		"1.5 s", // the aim of a hand-over, which test/e2e measures
-	}
-	// The times in the last section are measured.
-	promised, _, _ := strings.Cut(read(t, root+"/docs/guarantees.md"), "\n## What an event costs\n")
-	figures := regexp.MustCompile(`\b[0-9.]+ m?s\b`).FindAllString(promised, -1)
-	if len(figures) < 20 {
-		t.Fatalf("found %d times, want at least 20", len(figures))
-	}
-	for _, figure := range figures {
-		if !slices.Contains(follow, figure) {
-			t.Errorf("%s does not follow from the default settings; these do: %v", figure, follow)
-		}
-	}
+	return lease
 }
 
 // seconds formats a duration as in the documentation.

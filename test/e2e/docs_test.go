@@ -30,7 +30,7 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 		w.deploy(ctx, 3)
 		kubectl(ctx, "expose", "deployment", "orders", "--port=80", "--target-port=8080")
 		w.rolledOut(ctx, "deployment")
-		follow(ctx, "README.md", "Quick start in Kubernetes")
+		follow(ctx, "README.md", "Install", "Quick start in Kubernetes")
 		w.waitReply(ctx, true)
 		follow(ctx, "docs/adopt.md", "Before you start", "Go back")
 		w.waitReply(ctx, false)
