@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -170,7 +170,7 @@ func TestWatchShowsTheTimeAboveEachTable(t *testing.T) {
 			code := make(chan int, 1)
 			go func() {
 				args := []string{"podlease", "status", "orders", nodes, "--watch", "--interval=100ms", "-o", output}
-				code <- run(ctx, args, nil, in, &stderr)
+				code <- Run(ctx, "", args, nil, in, &stderr)
 				in.Close()
 			}()
 			frames, before := 0, ""

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -160,7 +160,7 @@ func TestDemoOutputAgreesWithItsEndpoints(t *testing.T) {
 	var stderr strings.Builder
 	code := make(chan int, 1)
 	go func() {
-		code <- run(ctx, []string{"podlease", "demo", "--once", "--ttl=1s", "--interval=1s"}, nil, in, &stderr)
+		code <- Run(ctx, "", []string{"podlease", "demo", "--once", "--ttl=1s", "--interval=1s"}, nil, in, &stderr)
 		in.Close()
 	}()
 
@@ -201,7 +201,7 @@ func TestDemoEndsCleanlyWhenInterrupted(t *testing.T) {
 	var stderr strings.Builder
 	code := make(chan int, 1)
 	go func() {
-		code <- run(ctx, []string{"podlease", "demo"}, nil, in, &stderr)
+		code <- Run(ctx, "", []string{"podlease", "demo"}, nil, in, &stderr)
 		in.Close()
 	}()
 	last := ""

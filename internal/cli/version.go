@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -11,9 +11,6 @@ import (
 	"github.com/podlease/podlease/internal/settings"
 )
 
-// version is set by the linker in a release build.
-var version = ""
-
 func (t *tool) versionCommand() *cobra.Command {
 	return t.command(&cobra.Command{
 		Use: "version", Short: "print the version",
@@ -21,21 +18,21 @@ func (t *tool) versionCommand() *cobra.Command {
 		Example: t.examples([2]string{"version", "the version of this program"}),
 	}, func(*settings.Flags) action {
 		return func(context.Context, []string) error {
-			_, err := fmt.Fprint(t.Stdout, versionText())
+			_, err := fmt.Fprint(t.Stdout, t.versionText())
 			return err
 		}
 	})
 }
 
-func versionText() string {
-	return fmt.Sprintf("podlease %s (%s, %s/%s)\n", currentVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+func (t *tool) versionText() string {
+	return fmt.Sprintf("podlease %s (%s, %s/%s)\n", t.currentVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // currentVersion returns the version that the linker has set, or else the one that the Go command
 // has recorded.
-func currentVersion() string {
-	if version != "" {
-		return version
+func (t *tool) currentVersion() string {
+	if t.version != "" {
+		return t.version
 	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok || info.Main.Version == "" {

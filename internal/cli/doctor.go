@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -57,7 +57,7 @@ func (t *tool) doctorCommand() *cobra.Command {
 	}, func(flags *settings.Flags) action {
 		opt.addFlags(flags)
 		return func(ctx context.Context, _ []string) error {
-			d, err := opt.diagnose(ctx, flags)
+			d, err := opt.diagnose(ctx, flags, t.version)
 			if err != nil {
 				return err
 			}
@@ -86,7 +86,7 @@ func (o *doctorOptions) addFlags(flags *settings.Flags) {
 	addOutputFlag(flags, &o.output)
 }
 
-func (o *doctorOptions) diagnose(ctx context.Context, flags *settings.Flags) (survey.Diagnosis, error) {
+func (o *doctorOptions) diagnose(ctx context.Context, flags *settings.Flags, version string) (survey.Diagnosis, error) {
 	switch {
 	case o.timeout < time.Millisecond || o.timeout > time.Minute:
 		return survey.Diagnosis{}, flags.Reject("node-timeout", o.timeout.String(), timeoutAllowed)

@@ -1,4 +1,6 @@
-package main
+// Package cli has the commands of the tool podlease: their flags, help texts and output. The
+// packages below it do the work.
+package cli
 
 import (
 	"context"
@@ -36,11 +38,14 @@ type tool struct {
 	execcmd.Process
 	// name is how the user calls the program.
 	name string
+	// version is empty unless this is a release build.
+	version string
 }
 
-// run runs one command line, beginning with the name of the program, and returns the exit code.
-func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int {
-	t := &tool{Process: execcmd.Process{Env: env, Stdout: stdout, Stderr: stderr}, name: "podlease"}
+// Run runs one command line, beginning with the name of the program, and returns the exit code.
+// version is empty unless this is a release build.
+func Run(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
+	t := &tool{Process: execcmd.Process{Env: env, Stdout: stdout, Stderr: stderr}, name: "podlease", version: version}
 	program, args := filepath.Base(args[0]), args[1:]
 	switch strings.TrimSuffix(program, ".exe") {
 	case plugin:
@@ -57,7 +62,7 @@ func (t *tool) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:                        "podlease",
 		Long:                       about,
-		Version:                    currentVersion(),
+		Version:                    t.currentVersion(),
 		Annotations:                map[string]string{cobra.CommandDisplayNameAnnotation: t.name},
 		SilenceErrors:              true,
 		SilenceUsage:               true,
@@ -65,7 +70,7 @@ func (t *tool) root() *cobra.Command {
 		Args:                       cobra.ArbitraryArgs,
 		RunE:                       unknownCommand,
 	}
-	root.SetVersionTemplate(versionText())
+	root.SetVersionTemplate(t.versionText())
 	root.Flags().SetInterspersed(false) // the flags after an unknown command are not the root's
 	flags := settings.Of(root.Flags())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })

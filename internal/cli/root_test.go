@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"runtime"
@@ -102,7 +102,7 @@ var wrongCommandLines = map[string]struct {
 func podlease(t *testing.T, env []string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errOut strings.Builder
-	code = run(t.Context(), append([]string{"/usr/bin/podlease"}, args...), env, &out, &errOut)
+	code = Run(t.Context(), "", append([]string{"/usr/bin/podlease"}, args...), env, &out, &errOut)
 	return code, out.String(), errOut.String()
 }
 
@@ -197,7 +197,7 @@ func TestHelpHasExamplesWithTheNameThatTheUserTyped(t *testing.T) {
 				continue
 			}
 			var stdout, stderr strings.Builder
-			run(t.Context(), []string{program, command, "--help"}, nil, &stdout, &stderr)
+			Run(t.Context(), "", []string{program, command, "--help"}, nil, &stdout, &stderr)
 			_, examples, _ := strings.Cut(stdout.String(), "\nExamples:\n")
 			line := "\n  " + name + " " + command
 			if !strings.HasPrefix("\n"+examples, line) || !strings.Contains(stdout.String(), "Usage:"+line) {
@@ -219,7 +219,7 @@ func TestCompletion(t *testing.T) {
 		t.Errorf("values of --output: %q", words)
 	}
 	var stdout, stderr strings.Builder
-	run(t.Context(), []string{"kubectl_complete-podlease", "sta"}, nil, &stdout, &stderr)
+	Run(t.Context(), "", []string{"kubectl_complete-podlease", "sta"}, nil, &stdout, &stderr)
 	if !strings.HasPrefix(stdout.String(), "status\t") {
 		t.Errorf("kubectl podlease sta: %q", stdout.String())
 	}
