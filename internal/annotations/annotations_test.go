@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/timing"
 )
 
 var update = flag.Bool("update", false, "write the generated documentation")
@@ -50,9 +51,9 @@ func TestDefaults(t *testing.T) {
 	if len(s.Flags()) != 0 {
 		t.Errorf("flags %v, want none", s.Flags())
 	}
-	want := annotations.Timing{
+	want := timing.Times{
 		TTL: 10 * time.Second, RenewInterval: 2 * time.Second, StopBudget: 2500 * time.Millisecond,
-		NodeTimeout: 200 * time.Millisecond,
+		NodeTimeout: 200 * time.Millisecond, Quarantine: 31 * time.Second,
 	}
 	if s.Timing != want {
 		t.Errorf("timing %+v, want %+v", s.Timing, want)
@@ -81,8 +82,9 @@ func TestErrorNamesTheKeyTheValueAndTheAllowedValues(t *testing.T) {
 		{"stop-budget", "-1s", "at least 0s"},
 		{"stop-budget", "9s", "stop-budget 9s"},
 		{"node-timeout", "x", "a duration"},
-		{"node-timeout", "2s", "at least 10 × node-timeout"},
-		{"priority", "1", "from -100 to 0"},
+		{"node-timeout", "2s", "at most a tenth of ttl (10s)"},
+		{"node-timeout", "500us", "at least 1ms"},
+		{"priority", "101", "from -100 to 0"},
 		{"priority", "high", "from -100 to 0"},
 		{"fencing", "etcd", `"redis", "kubernetes", "off"`},
 		{"log-level", "trace", `"debug", "info", "error"`},
@@ -178,6 +180,26 @@ func TestPodHasPriorityOverChartAndDefaults(t *testing.T) {
 	}
 	if s.CPU.String() != "50m" || s.Timing.RenewInterval != 4*time.Second {
 		t.Errorf("cpu %v, renew %v, want 50m and 4s", &s.CPU, s.Timing.RenewInterval)
+	}
+}
+
+func TestPositivePriorityActsAsZero(t *testing.T) {
+	defaults, err := annotations.ChartDefaults(map[string]string{"priority": "7"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	inst := installation
+	inst.Defaults = defaults
+	for warning, m := range map[string]annotations.Metadata{
+		"priority 7 acts as 0": metadata(), "priority 100 acts as 0": metadata("priority", "100"),
+	} {
+		s, warnings, errs := annotations.Parse(m, inst)
+		if len(errs) > 0 {
+			t.Fatal(errs)
+		}
+		if strings.Join(s.Flags(), " ") != "--priority=0" || len(warnings) != 1 || !strings.Contains(warnings[0], warning) {
+			t.Errorf("flags %q, warnings %q, want --priority=0 and %q", s.Flags(), warnings, warning)
+		}
 	}
 }
 

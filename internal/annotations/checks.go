@@ -12,10 +12,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/podlease/podlease/internal/timing"
 )
 
 const (
-	minTTL        = 500 * time.Millisecond
 	maxLockLength = 200
 	// maxDuration keeps calculations with durations far from an overflow.
 	maxDuration = 24 * time.Hour
@@ -63,12 +64,21 @@ func durationFrom(least time.Duration) func(string) error {
 	}
 }
 
+// checkTTL checks a TTL by itself, so that the controller refuses a wrong default when it starts.
 func checkTTL(v string) error {
-	if err := durationFrom(minTTL)(v); err != nil {
+	if err := durationFrom(timing.MinTTL)(v); err != nil {
 		return err
 	}
-	if d, _ := time.ParseDuration(v); d%time.Millisecond != 0 {
-		return fmt.Errorf("must be a duration in whole milliseconds")
+	ttl, _ := time.ParseDuration(v)
+	if broken := (timing.Given{timing.TTL: ttl, timing.Quarantine: ttl}).Check(); broken != nil {
+		return fmt.Errorf("must be %s", broken.Want(timeName))
+	}
+	return nil
+}
+
+func checkPriority(v string) error {
+	if n, err := strconv.Atoi(v); err != nil || !timing.Priority(n).Valid() {
+		return fmt.Errorf("must be %s", timing.PriorityAllowed)
 	}
 	return nil
 }

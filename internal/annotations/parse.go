@@ -10,6 +10,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // Defaults of settings that are not flags of the sidecar.
@@ -63,7 +65,7 @@ type Set struct {
 	// HTTPPort is the read-only port; the control port is the next one.
 	HTTPPort    int32
 	CPU, Memory resource.Quantity
-	Timing      Timing
+	Timing      timing.Times
 
 	values map[string]string
 }
@@ -117,6 +119,7 @@ func Parse(m Metadata, inst Installation) (*Set, []string, field.ErrorList) {
 	p.checkReferences(set)
 	p.checkTiming(set)
 	p.checkLoss(set)
+	p.applyPriority()
 	return set, append(Unknown(m, inst), p.warnings...), p.errs
 }
 
@@ -202,7 +205,7 @@ func (p *parser) build() *Set {
 		HTTPPort:     int32(port),
 		CPU:          quantity(p.or(CPU, defaultCPU), defaultCPU),
 		Memory:       quantity(p.or(Memory, defaultMemory), defaultMemory),
-		Timing:       timing(p.values),
+		Timing:       p.times().Times(),
 		values:       p.values,
 	}
 }
@@ -257,6 +260,14 @@ func (p *parser) checkLoss(s *Set) {
 	}
 	if s.OnLoss != OnLossExec && p.given(Wait) {
 		p.warnings = append(p.warnings, fmt.Sprintf("%s does nothing without %s: %q", Wait, OnLoss, OnLossExec))
+	}
+}
+
+// applyPriority replaces a deprecated priority, because not every version of the sidecar accepts it.
+func (p *parser) applyPriority() {
+	if n, err := strconv.Atoi(p.values[Priority]); err == nil {
+		p.values[Priority] = strconv.Itoa(timing.Priority(n).Effective())
+		p.warnings = append(p.warnings, timing.Priority(n).Warnings()...)
 	}
 }
 

@@ -46,13 +46,14 @@ var table = []Key{
 		Name: NodeTimeout, Author: User, Default: "the chart's, else ttl/50, within 20 ms and 500 ms", Flag: "node-timeout",
 		Chart:   "nodeTimeout",
 		Meaning: "The time limit for one command at one Redis node.",
-		Allowed: "a duration above zero", Pattern: durationPattern, check: durationFrom(1),
+		Allowed: "a duration from `1ms`", Pattern: durationPattern, check: durationFrom(1),
 	},
 	{
 		Name: Priority, Author: Live, Default: "the chart's, else `0`", Flag: "priority", Chart: "priority",
 		Meaning: "A Pod with a lower priority contends later, by a part of the TTL. " +
 			"A holder keeps its lease, whatever its priority is.",
-		Allowed: "a whole number from `-100` to `0`", Pattern: `^(0|-[0-9]{1,3})$`, check: intFrom(-100, 0),
+		Allowed: "a whole number from `-100` to `0`; `1` to `100` are deprecated, and act as `0`",
+		Pattern: `^(0|-[0-9]{1,3})$`, check: checkPriority,
 	},
 	{
 		Name: Fencing, Author: User, Default: "the chart's, else `redis`", Flag: "fencing", Chart: "fencing",

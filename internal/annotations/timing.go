@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // Settings of on-loss: restart. The kubelet needs up to 3 s to kill all containers, so the stop
@@ -15,87 +17,61 @@ const (
 	restartMinStopBudget = 3500 * time.Millisecond
 )
 
-// maxTTL is the longest TTL that the sidecar's own default quarantine covers.
-const maxTTL = 30 * time.Second
+func keyOf(s timing.Setting) string { return Prefix + string(s) }
 
-// Timing has the time settings of the sidecar.
-type Timing struct {
-	TTL, RenewInterval, StopBudget, NodeTimeout time.Duration
-}
-
-// timing applies the same defaults as the sidecar's flags.
-func timing(values map[string]string) Timing {
-	t := Timing{TTL: duration(values, TTL, 10*time.Second)}
-	t.RenewInterval = duration(values, RenewInterval, t.TTL/5)
-	t.StopBudget = duration(values, StopBudget, t.TTL/4)
-	t.NodeTimeout = duration(values, NodeTimeout, min(max(t.TTL/50, 20*time.Millisecond), 500*time.Millisecond))
-	return t
-}
-
-func duration(values map[string]string, key string, fallback time.Duration) time.Duration {
-	if d, err := time.ParseDuration(values[key]); err == nil {
-		return d
+// times returns the times that the sidecar gets as flags.
+func (p *parser) times() timing.Given {
+	given := timing.Given{}
+	for _, s := range []timing.Setting{timing.TTL, timing.RenewInterval, timing.StopBudget, timing.NodeTimeout} {
+		if d, err := time.ParseDuration(p.values[keyOf(s)]); err == nil {
+			given[s] = d
+		}
 	}
-	return fallback
+	if p.inst.Quarantine != nil {
+		given[timing.Quarantine] = *p.inst.Quarantine
+	}
+	return given
 }
+
+// podSets reports whether the Pod itself sets a time. Only the chart sets the quarantine.
+func (p *parser) podSets(s timing.Setting) bool { return s != timing.Quarantine && p.given(keyOf(s)) }
 
 // applyRestartDefaults raises the defaults, because the kubelet needs time for the restart. It does
 // not change the Pod's own values.
 func (p *parser) applyRestartDefaults() {
-	raise := func(key string, to time.Duration) {
-		if !p.given(key) && duration(p.values, key, 0) < to {
-			p.values[key] = to.String()
+	for s, least := range (timing.Given{timing.TTL: restartTTL, timing.StopBudget: restartStopBudget}) {
+		if !p.podSets(s) && p.times()[s] < least {
+			p.values[keyOf(s)] = least.String()
 		}
 	}
-	raise(TTL, restartTTL)
-	raise(StopBudget, restartStopBudget)
 }
 
-// checkTiming checks the settings that depend on each other.
+// checkTiming applies the checks of the sidecar, and the one for on-loss: restart.
 func (p *parser) checkTiming(s *Set) {
-	t := s.Timing
-	if t.TTL < 10*t.NodeTimeout {
-		p.refuse(t, []string{NodeTimeout, TTL}, fmt.Sprintf(
-			"ttl %v must be at least 10 × node-timeout %v", t.TTL, t.NodeTimeout))
+	if v := p.times().Check(); v != nil {
+		p.refuseTime(s.Timing, v.Cause(p.podSets), "want "+v.Want(timeName))
 	}
-	left := t.TTL - t.TTL/100 - t.StopBudget
-	if need := 3*t.RenewInterval + t.NodeTimeout; need > left {
-		p.refuse(t, []string{RenewInterval, StopBudget, NodeTimeout, TTL}, fmt.Sprintf(
-			"3 × renew-interval %v + node-timeout %v = %v must be at most ttl %v - 1%% - stop-budget %v = %v",
-			t.RenewInterval, t.NodeTimeout, need, t.TTL, t.StopBudget, left))
-	}
-	if s.OnLoss == OnLossRestart && t.StopBudget < restartMinStopBudget {
-		p.refuse(t, []string{StopBudget}, fmt.Sprintf(
+	if s.OnLoss == OnLossRestart && s.Timing.StopBudget < restartMinStopBudget {
+		p.refuseTime(s.Timing, timing.StopBudget, fmt.Sprintf(
 			"must be at least %v with %s: %q, because the kubelet needs up to 3s to end all containers",
 			restartMinStopBudget, OnLoss, OnLossRestart))
 	}
-	p.checkQuarantine(t)
 }
 
-func (p *parser) checkQuarantine(t Timing) {
-	switch q := p.inst.Quarantine; {
-	case q == nil && t.TTL > maxTTL:
-		p.refuse(t, []string{TTL}, fmt.Sprintf(
-			"must be at most %v, unless the chart sets sidecar.quarantine to at least the longest ttl", maxTTL))
-	case q != nil && *q != 0 && t.TTL > *q:
-		p.refuse(t, []string{TTL}, fmt.Sprintf("must be at most the chart's sidecar.quarantine, %v", *q))
+func timeName(s timing.Setting) string {
+	if s == timing.Quarantine {
+		return "the chart's sidecar.quarantine"
 	}
+	return string(s)
 }
 
-// refuse adds an error about the first of the keys that the Pod sets, or else about the last key.
-func (p *parser) refuse(t Timing, keys []string, message string) {
-	key := keys[len(keys)-1]
-	for _, k := range keys {
-		if p.given(k) {
-			key = k
-			break
-		}
+func (p *parser) refuseTime(t timing.Times, s timing.Setting, message string) {
+	if s == timing.Quarantine { // the Pod can only shorten its TTL
+		s = timing.TTL
 	}
-	value := map[string]time.Duration{
-		TTL: t.TTL, RenewInterval: t.RenewInterval, StopBudget: t.StopBudget, NodeTimeout: t.NodeTimeout,
-	}[key].String()
-	if p.given(key) {
-		value = p.Annotations[key]
+	value, own := p.Annotations[keyOf(s)]
+	if !own {
+		value, message = t.Of(s).String(), message+"; this value is a default: set the annotation, or correct the chart"
 	}
-	p.errs = append(p.errs, field.Invalid(p.at(key), value, message))
+	p.errs = append(p.errs, field.Invalid(p.at(keyOf(s)), value, message))
 }

@@ -7,14 +7,14 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/podlease/podlease/internal/timing"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
 // Bounds of the lease settings. docs/architecture.md gives the reasons.
 const (
-	MinTTL = 500 * time.Millisecond
 	// LongTTL is the longest TTL that the default quarantine covers.
-	LongTTL = 30 * time.Second
+	LongTTL = timing.LongTTL
 	// MaxName is the largest number of characters in the name of a lock, or in a prefix. An
 	// identity may be longer, because a Pod's namespace and name together have up to 317.
 	MaxName     = 200
@@ -49,7 +49,7 @@ func (l *Lease) AddFlags(f *Flags) {
 		Allowed: PrintableText(MaxName)})
 	f.Bool(&l.BareKey, false, Flag{Name: "bare-key",
 		Usage: "use the lock's name itself as the key, to share the lock with other Redlock clients"})
-	f.Duration(&l.TTL, 10*time.Second, Flag{Name: "ttl", Usage: "how long a lease lasts without renewal",
+	f.Duration(&l.TTL, timing.DefaultTTL, Flag{Name: "ttl", Usage: "how long a lease lasts without renewal",
 		Allowed: ttlAllowed})
 	f.Duration(&l.RenewInterval, 0, Flag{Name: "renew-interval", Usage: "how often the holder renews its lease",
 		Default: "ttl/5", Allowed: "a duration above 0s, such as 2s"})
@@ -84,11 +84,7 @@ func (l *Lease) Complete(f *Flags) (warnings []string, err error) {
 	if err := l.checkNames(f); err != nil {
 		return nil, err
 	}
-	if l.TTL < MinTTL || l.TTL%time.Millisecond != 0 || (l.TTL > LongTTL && !f.Given("quarantine")) {
-		return nil, f.Reject("ttl", l.TTL.String(), ttlAllowed)
-	}
-	l.setDefaults(f)
-	if err := l.checkTimes(f); err != nil {
+	if err := l.completeTimes(f); err != nil {
 		return nil, err
 	}
 	return l.warnings(), nil
@@ -100,18 +96,6 @@ func (l *Lease) Options(identity string) redlock.Options {
 		TTL: l.TTL, RenewInterval: l.RenewInterval, StopBudget: l.StopBudget, NodeTimeout: l.NodeTimeout,
 		Quarantine: l.Quarantine, KeyPrefix: l.KeyPrefix, BareKey: l.BareKey, Identity: identity,
 	}
-}
-
-func (l *Lease) setDefaults(f *Flags) {
-	set := func(name string, p *time.Duration, def time.Duration) {
-		if !f.Given(name) {
-			*p = def
-		}
-	}
-	set("renew-interval", &l.RenewInterval, l.TTL/5)
-	set("stop-budget", &l.StopBudget, l.TTL/4)
-	set("node-timeout", &l.NodeTimeout, min(max(l.TTL/50, 20*time.Millisecond), 500*time.Millisecond))
-	set("quarantine", &l.Quarantine, max(l.TTL, LongTTL)+time.Second)
 }
 
 var lockName = regexp.MustCompile(`^[A-Za-z0-9._-]+(/[A-Za-z0-9._-]+)*$`)
@@ -130,35 +114,31 @@ func (l *Lease) checkNames(f *Flags) error {
 	return nil
 }
 
-func (l *Lease) checkTimes(f *Flags) error {
-	l.Unsafe = l.StopBudget < 0
-	switch {
-	case l.RenewInterval <= 0:
-		return f.Reject("renew-interval", l.RenewInterval.String(), f.allowed["renew-interval"])
-	case l.NodeTimeout < time.Millisecond || l.NodeTimeout > l.TTL/10:
-		return f.Reject("node-timeout", l.NodeTimeout.String(), f.allowed["node-timeout"])
-	case l.StopBudget >= l.TTL || (l.Unsafe && f.Env(UnsafeVariable) != "1"):
-		return f.Reject("stop-budget", l.StopBudget.String(), stopAllowed)
-	case l.Quarantine != 0 && l.Quarantine < l.TTL:
-		return f.Reject("quarantine", l.Quarantine.String(), quarantineAllowed)
+func (l *Lease) completeTimes(f *Flags) error {
+	fields := map[timing.Setting]*time.Duration{
+		timing.TTL: &l.TTL, timing.RenewInterval: &l.RenewInterval, timing.StopBudget: &l.StopBudget,
+		timing.NodeTimeout: &l.NodeTimeout, timing.Quarantine: &l.Quarantine,
 	}
-	return l.checkRenewals(f)
-}
-
-// checkRenewals checks that the holder has time for three renewals before it stops being active,
-// so that one lost packet does not cost the lease (rule 19 of docs/architecture.md).
-func (l *Lease) checkRenewals(f *Flags) error {
-	available := l.TTL - l.TTL/100 - l.StopBudget
-	if l.RenewInterval <= (available-l.NodeTimeout)/3 {
+	given := timing.Given{}
+	for s, field := range fields {
+		if f.Given(string(s)) {
+			given[s] = *field
+		}
+	}
+	times := given.Times()
+	for s, field := range fields {
+		*field = times.Of(s)
+	}
+	v := given.Check()
+	if l.Unsafe = l.StopBudget < 0 && f.Env(UnsafeVariable) == "1"; l.Unsafe {
+		v = times.Check()
+	}
+	if v == nil {
 		return nil
 	}
-	name, value := "renew-interval", l.RenewInterval
-	if !f.Given(name) {
-		name, value = "stop-budget", l.StopBudget
-	}
-	return f.Reject(name, value.String(), fmt.Sprintf(
-		"3 × renew interval (%v) + node timeout (%v) to fit into ttl - ttl/100 - stop budget (%v)",
-		l.RenewInterval, l.NodeTimeout, available))
+	cause := v.Cause(given.Has)
+	flag := func(s timing.Setting) string { return "--" + string(s) }
+	return f.Reject(string(cause), times.Of(cause).String(), v.Want(flag))
 }
 
 func (l *Lease) warnings() []string {

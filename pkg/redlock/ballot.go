@@ -3,6 +3,8 @@ package redlock
 import (
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // maxFence is the largest fencing token that a candidate proposes (rule 16). Redis scripts use
@@ -34,12 +36,8 @@ type ballot struct {
 // Quorum returns how many votes of n nodes make a majority.
 func Quorum(n int) int { return n/2 + 1 }
 
-// drift returns how far two clocks may drift apart during a TTL. Each clock runs within 0.5 % of
-// true time, so two clocks differ by at most 1 %.
-func drift(ttl time.Duration) time.Duration { return ttl / 100 }
-
 func newBallot(n int, ttl, stopBudget time.Duration) ballot {
-	return ballot{quorum: Quorum(n), life: ttl - drift(ttl), stopBudget: stopBudget, votes: make([]vote, n)}
+	return ballot{quorum: Quorum(n), life: ttl - timing.Drift(ttl), stopBudget: stopBudget, votes: make([]vote, n)}
 }
 
 // count records node i's reply to a take, which was sent at the time sent. The caller must read the

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/boottime"
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // MinTTL is the shortest TTL. With a shorter one, the allowance for drift would be too small for
 // the resolution of the nodes' clocks.
-const MinTTL = 500 * time.Millisecond
+const MinTTL = timing.MinTTL
 
 // Options configure a Locker. The zero value of a field other than TTL is usable.
 type Options struct {
@@ -110,10 +111,10 @@ func New(nodes []Node, opt Options) (*Locker, error) {
 
 func (o Options) withDefaults() Options {
 	if o.RenewInterval == 0 {
-		o.RenewInterval = o.TTL / 5
+		o.RenewInterval = timing.Defaults(o.TTL).RenewInterval
 	}
 	if o.NodeTimeout == 0 {
-		o.NodeTimeout = min(max(o.TTL/50, 20*time.Millisecond), 500*time.Millisecond)
+		o.NodeTimeout = timing.Defaults(o.TTL).NodeTimeout
 	}
 	if o.KeepFor == 0 {
 		o.KeepFor = 24 * time.Hour
@@ -128,26 +129,17 @@ func (o Options) validate(names []string) error {
 	switch {
 	case len(names) == 0:
 		return errors.New("the list of nodes is empty: add at least one node")
-	case o.TTL < MinTTL:
-		return fmt.Errorf("TTL %v: must be at least %v", o.TTL, MinTTL)
-	case o.TTL%time.Millisecond != 0:
-		return fmt.Errorf("TTL %v: must be whole milliseconds", o.TTL)
-	case o.NodeTimeout < time.Millisecond || o.TTL < 10*o.NodeTimeout:
-		return fmt.Errorf("NodeTimeout %v: must be at least 1ms and at most a tenth of the TTL, %v", o.NodeTimeout, o.TTL/10)
-	case o.RenewInterval < 0:
-		return fmt.Errorf("RenewInterval %v: must be positive", o.RenewInterval)
 	case o.RunID != "" && !ValidRunID(o.RunID):
 		return fmt.Errorf("RunID %q: must be %s", o.RunID, RunIDAllowed)
 	case o.KeepFor < time.Second:
 		return fmt.Errorf("KeepFor %v: must be at least 1s", o.KeepFor)
-	case o.Quarantine != 0 && o.Quarantine < o.TTL:
-		return fmt.Errorf("Quarantine %v: must be 0 or at least the TTL, %v", o.Quarantine, o.TTL)
 	}
-	// Three renewals must fit before a lease that is not renewed ends (rule 19).
-	need, have := 3*o.RenewInterval+o.NodeTimeout, o.TTL-drift(o.TTL)-o.StopBudget
-	if need > have {
-		return fmt.Errorf("RenewInterval %v: three of them and a node timeout take %v, but the stop budget begins after %v: "+
-			"lower RenewInterval or StopBudget, or raise TTL", o.RenewInterval, need, have)
+	t := timing.Times{
+		TTL: o.TTL, RenewInterval: o.RenewInterval, StopBudget: o.StopBudget, NodeTimeout: o.NodeTimeout,
+		Quarantine: o.Quarantine,
+	}
+	if v := t.Check(); v != nil {
+		return fmt.Errorf("%s %v: want %s", v.Settings[0].Field(), t.Of(v.Settings[0]), v.Want(timing.Setting.Field))
 	}
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {

@@ -902,7 +902,7 @@ func TestNewRejectsInvalidOptions(t *testing.T) {
 		opt  redlock.Options
 		want string
 	}{
-		"a short TTL":      {redlock.Options{TTL: 499 * time.Millisecond}, "TTL 499ms: must be at least 500ms"},
+		"a short TTL":      {redlock.Options{TTL: 499 * time.Millisecond}, "TTL 499ms: want a duration of at least 500ms"},
 		"no TTL":           {redlock.Options{}, "TTL 0s"},
 		"a fractional TTL": {redlock.Options{TTL: time.Second + 1}, "whole milliseconds"},
 		"a long node timeout": {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/podlease/podlease/internal/timing"
 )
 
 const tQuarantine = 31 * time.Second
@@ -13,7 +15,7 @@ const tQuarantine = 31 * time.Second
 const epoch = 1_700_000_000 * time.Second
 
 func seen(h *serverHistory, now time.Duration, serverID string, uptime time.Duration) {
-	h.answer(now, now, drift(tTTL), Reply{ServerID: serverID, Uptime: uptime, Time: (epoch + now).Microseconds()})
+	h.answer(now, now, timing.Drift(tTTL), Reply{ServerID: serverID, Uptime: uptime, Time: (epoch + now).Microseconds()})
 }
 
 func TestAServerLeavesQuarantineOnTime(t *testing.T) {
@@ -54,7 +56,7 @@ func TestAClockStepRestartsTheQuarantine(t *testing.T) {
 	var h serverHistory
 	seen(&h, at(100), "a", time.Hour)
 	stepped := Reply{ServerID: "a", Uptime: time.Hour, Time: (epoch + at(115)).Microseconds()}
-	h.answer(at(110), at(110), drift(tTTL), stepped)
+	h.answer(at(110), at(110), timing.Drift(tTTL), stepped)
 	if h.mature(at(120), tQuarantine) {
 		t.Fatal("a server skips the quarantine after its clock stepped 5 s")
 	}
@@ -64,7 +66,7 @@ func TestAStoppedClockRestartsTheQuarantine(t *testing.T) {
 	var h serverHistory
 	seen(&h, at(100), "a", time.Hour)
 	stepped := Reply{ServerID: "a", Uptime: time.Hour, Time: (epoch + at(100)).Microseconds()}
-	h.answer(at(105), at(105), drift(tTTL), stepped)
+	h.answer(at(105), at(105), timing.Drift(tTTL), stepped)
 	if h.mature(at(110), tQuarantine) {
 		t.Fatal("a server with a stopped clock skips the quarantine, but never expires a key (valkey#4345)")
 	}

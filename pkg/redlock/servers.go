@@ -8,6 +8,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // servers has what a Locker knows about its nodes from the replies for all locks. It does no I/O
@@ -50,7 +52,7 @@ func (s *servers) noticeChannel(key string) int {
 
 // answered records node i's reply to a request, which was sent at the time sent.
 func (s *servers) answered(i int, fenceKey string, sent, now time.Duration, r Reply) {
-	s.histories[i].answer(sent, now, drift(s.opt.TTL), r)
+	s.histories[i].answer(sent, now, timing.Drift(s.opt.TTL), r)
 	if r.Fence > s.fences[fenceKey] {
 		if len(s.fences) > 1000 { // bounds the memory; an attempt for a forgotten lock may need one more round
 			clear(s.fences)

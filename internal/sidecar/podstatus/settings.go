@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-logr/logr"
 
-	"github.com/podlease/podlease/pkg/election"
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // Annotations that the sidecar reads while the Pod runs.
@@ -40,7 +40,7 @@ type Settings struct {
 	stepDown        string
 	paused          bool
 	priority        int
-	refused         map[string]string // the last wrong value by key, so that it is logged once
+	refused         map[string]string // the last value by key, so that a wrong one is logged once
 }
 
 // NewSettings returns Settings for a candidate. The priority applies unless an annotation has
@@ -92,11 +92,12 @@ func (s *Settings) applyPriority(value string) {
 	priority := s.defaultPriority
 	if value != "" {
 		p, err := strconv.Atoi(value)
-		if err != nil || p < election.LowestPriority || p > 0 {
-			s.refuse(priorityKey, value, "-100 to 0")
+		if err != nil || !timing.Priority(p).Valid() {
+			s.refuse(priorityKey, value, timing.PriorityAllowed)
 			return
 		}
-		priority = p
+		s.warn(priorityKey, value, timing.Priority(p).Warnings())
+		priority = timing.Priority(p).Effective()
 	}
 	if priority == s.priority {
 		return
@@ -111,6 +112,17 @@ func (s *Settings) refuse(key, value, allowed string) {
 		s.log.Info("annotation ignored: its value is not allowed", "annotation", key, "value", value, "allowed", allowed)
 	}
 	s.refused[key] = value
+}
+
+// warn logs the warnings about a value once.
+func (s *Settings) warn(key, value string, warnings []string) {
+	if s.refused[key] == value {
+		return
+	}
+	s.refused[key] = value
+	for _, warning := range warnings {
+		s.log.Info("warning", "annotation", key, "about", warning)
+	}
 }
 
 // report logs a refused annotation, such as a step-down of a standby.

@@ -57,8 +57,11 @@ func TestLiveSettings(t *testing.T) {
 			[]values{{pausedKey: "true"}, {pausedKey: "yes"}}, []string{"pause"},
 		},
 		"priority": {
-			[]values{{}, {priorityKey: "-100"}, {priorityKey: "-100"}, {priorityKey: "1"}, {priorityKey: "1.5"}, {}},
+			[]values{{}, {priorityKey: "-100"}, {priorityKey: "-100"}, {priorityKey: "101"}, {priorityKey: "1.5"}, {}},
 			[]string{"priority -100", "priority -5"},
+		},
+		"a positive priority acts as 0": {
+			[]values{{priorityKey: "100"}, {priorityKey: "1"}}, []string{"priority 0"},
 		},
 		"priority of the start": {
 			[]values{{priorityKey: "-5"}, {priorityKey: "-7"}}, []string{"priority -7"},

@@ -1,0 +1,84 @@
+// Package timing has the defaults and the limits of a lease's times (rule 19 of
+// docs/architecture.md), and of priorities. The library, the flags and the webhook all use it, so
+// they accept the same settings.
+package timing
+
+import "time"
+
+const (
+	// DefaultTTL is the TTL unless the user sets one.
+	DefaultTTL = 10 * time.Second
+	// MinTTL is the shortest TTL. With a shorter one, the allowance for drift would be too small for
+	// the resolution of the nodes' clocks.
+	MinTTL = 500 * time.Millisecond
+	// LongTTL is the longest TTL that the default quarantine covers.
+	LongTTL = 30 * time.Second
+	// DefaultQuarantine does not depend on the TTL, because all candidates of a lock need the same
+	// quarantine (rule 3).
+	DefaultQuarantine = LongTTL + time.Second
+	// MinNodeTimeout is the shortest node timeout.
+	MinNodeTimeout = time.Millisecond
+)
+
+// Setting names one time. Its value is the name of the flag, and of the annotation if there is one.
+type Setting string
+
+// The settings of [Times].
+const (
+	TTL           Setting = "ttl"
+	RenewInterval Setting = "renew-interval"
+	StopBudget    Setting = "stop-budget"
+	NodeTimeout   Setting = "node-timeout"
+	Quarantine    Setting = "quarantine"
+)
+
+// Times has all times of a lease.
+type Times struct {
+	TTL, RenewInterval, StopBudget, NodeTimeout, Quarantine time.Duration
+}
+
+// Defaults returns the default times for a TTL.
+func Defaults(ttl time.Duration) Times {
+	return Times{
+		TTL: ttl, RenewInterval: ttl / 5, StopBudget: ttl / 4,
+		NodeTimeout: min(max(ttl/50, 20*time.Millisecond), 500*time.Millisecond),
+		Quarantine:  DefaultQuarantine,
+	}
+}
+
+// Drift returns how far two clocks may drift apart during a TTL. Each clock runs within 0.5 % of
+// true time, so two clocks differ by at most 1 %.
+func Drift(ttl time.Duration) time.Duration { return ttl / 100 }
+
+// Of returns the value of one setting.
+func (t Times) Of(s Setting) time.Duration {
+	return Given{
+		TTL: t.TTL, RenewInterval: t.RenewInterval, StopBudget: t.StopBudget, NodeTimeout: t.NodeTimeout,
+		Quarantine: t.Quarantine,
+	}[s]
+}
+
+// Given has the times that a user has set. Zero is a value like any other.
+type Given map[Setting]time.Duration
+
+// Has reports whether the user has set s.
+func (g Given) Has(s Setting) bool {
+	_, ok := g[s]
+	return ok
+}
+
+func (g Given) or(s Setting, fallback time.Duration) time.Duration {
+	if g.Has(s) {
+		return g[s]
+	}
+	return fallback
+}
+
+// Times returns the given times, and defaults for the others.
+func (g Given) Times() Times {
+	d := Defaults(g.or(TTL, DefaultTTL))
+	return Times{
+		TTL: d.TTL, RenewInterval: g.or(RenewInterval, d.RenewInterval), StopBudget: g.or(StopBudget, d.StopBudget),
+		NodeTimeout: g.or(NodeTimeout, d.NodeTimeout), Quarantine: g.or(Quarantine, d.Quarantine),
+	}
+}
