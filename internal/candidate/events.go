@@ -10,8 +10,9 @@ type EventKind uint8
 const (
 	Tick            EventKind = iota // time passed
 	Drain                            // keep the lease without being active, because the workload will be stopped soon
+	Retire                           // begin no new term, and stay active until the workload has ended
 	Pause                            // do not contend until Resume
-	Resume                           // end a drain, a pause, and the rest after a step-down
+	Resume                           // end a drain, a retirement, a pause, and the rest after a step-down
 	StepDown                         // release the lease, and do not contend for Event.Rest after that
 	StoppedActing                    // the workload has reported that it stopped
 	CommandEnded                     // the workload is a command, and it has exited; Event.Failed
@@ -77,6 +78,7 @@ type Effect struct {
 // orders are the instructions from the control API, annotations and signals.
 type orders struct {
 	draining, paused, shutdown bool
+	retired                    bool
 	priority                   int
 	rest                       time.Duration // how long the candidate does not contend after the release
 	restUntil                  time.Duration // the candidate does not contend before this time
@@ -158,10 +160,13 @@ func (m *Machine) recordOrder(e Event) {
 	switch e.Kind {
 	case Drain:
 		m.orders.draining = true
+	case Retire:
+		m.orders.retired = true
 	case Pause:
 		m.orders.paused = true
 	case Resume:
 		m.orders.draining, m.orders.paused, m.orders.rest, m.orders.restUntil = false, false, 0, 0
+		m.orders.retired = false
 	case Shutdown:
 		m.orders.shutdown, m.term.seenStopped = true, false // only a later check counts
 		m.orders.shutdownBy = m.now + max(m.settings.DrainTimeout, m.settings.StopBudget)
@@ -169,6 +174,7 @@ func (m *Machine) recordOrder(e Event) {
 		m.stepDown(causeStepDown, e.Rest)
 	case StoppedActing:
 		m.term.reportedStopped = true
+		m.orders.draining = m.orders.draining || m.phase == Active && m.orders.retired
 	case CommandEnded:
 		m.stepDown(causeCommand, m.countRun(e.Failed))
 		m.term.reportedStopped = m.term.reportedStopped || !e.OthersRun
@@ -198,9 +204,9 @@ func (m *Machine) Refusal(e Event) string {
 		return "cannot step down for " + e.Rest.String() + ": use a duration of at least 0s"
 	case e.Kind == StepDown && !holds:
 		return "cannot step down: this candidate does not hold the lease"
-	case e.Kind == Resume && !o.paused && !o.draining && o.rest == 0 && m.now >= o.restUntil:
+	case e.Kind == Resume && !o.paused && !o.draining && !o.retired && o.rest == 0 && m.now >= o.restUntil:
 		return "cannot resume: this candidate is not paused, draining or stepped down"
-	case e.Kind == StoppedActing && m.phase == Active:
+	case e.Kind == StoppedActing && m.phase == Active && !o.retired:
 		return "cannot report a stopped workload while this candidate is active: drain or step down first"
 	case e.Kind == StoppedActing && !holds:
 		return "cannot report a stopped workload: this candidate does not hold the lease"

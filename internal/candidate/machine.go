@@ -254,7 +254,7 @@ func (m *Machine) decideHolding() bool {
 	switch {
 	case m.orders.paused:
 		to, why = Stopping, causePause
-	case m.workloadObstacle != Status{} && !m.orders.draining:
+	case m.workloadEndsTerm():
 		to, why = Stopping, causeWorkload
 	case m.orders.shutdown:
 		to, why = Stopping, causeShutdown
@@ -277,6 +277,13 @@ func (m *Machine) decideHolding() bool {
 	}
 	m.lossReason, m.retryAt = string(causeNoToken), m.now+tokenRest
 	return m.become(Stopping, causeNoToken)
+}
+
+// workloadEndsTerm reports whether the state of the workload ends the term. An app that shuts down
+// fails its health check while it may still act, so a retired holder ignores that check (rule 13).
+func (m *Machine) workloadEndsTerm() bool {
+	shutsDown := m.orders.retired && m.workloadObstacle.State == StateUnhealthy
+	return m.workloadObstacle != Status{} && !m.orders.draining && !shutsDown
 }
 
 // decideStopping releases the lease when the workload can no longer act (rule 13). That is when the

@@ -78,6 +78,7 @@ var jobs = map[string]EffectKind{"publish": Publish, "token": FetchToken, "relea
 // events maps the commands without arguments to their events.
 var events = map[string]Event{
 	"start": {Kind: Start}, "drain": {Kind: Drain}, "pause": {Kind: Pause}, "resume": {Kind: Resume},
+	"retire":   {Kind: Retire},
 	"shutdown": {Kind: Shutdown}, "stopped": {Kind: StoppedActing},
 	"command-ended": {Kind: CommandEnded}, "command-failed": {Kind: CommandEnded, Failed: true},
 	"one-of-two-ended":  {Kind: CommandEnded, OthersRun: true},

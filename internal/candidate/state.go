@@ -3,6 +3,8 @@ package candidate
 import (
 	"fmt"
 	"time"
+
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // State says what a candidate is doing, and why it is not active. Programs compare the state.
@@ -61,6 +63,8 @@ func (m *Machine) obstacle() Status {
 		return Status{StatePaused, "paused"}
 	case o.draining:
 		return Status{StateDraining, "draining"}
+	case o.retired:
+		return Status{StateDraining, "retired: the workload will be stopped soon"}
 	case o.rest > 0, m.now < o.restUntil:
 		return Status{StateSteppedDown, "stepped down" + m.failureText()}
 	case m.workloadObstacle != Status{}:
@@ -86,7 +90,7 @@ const (
 
 // LowestPriority is the lowest priority. A candidate whose command fails has it, so that any other
 // candidate acquires the lease first.
-const LowestPriority = -100
+const LowestPriority = timing.LowestPriority
 
 // countRun counts consecutive failed starts of the command. It returns how long the candidate must
 // not contend.

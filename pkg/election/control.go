@@ -27,6 +27,10 @@ func (c *Candidate) order(e candidate.Event) error {
 // before the workload has stopped. A standby does not contend any more.
 func (c *Candidate) Drain() error { return c.order(candidate.Event{Kind: candidate.Drain}) }
 
+// Retire announces that the workload will be stopped soon, and may act until then. A holder stays
+// active, even if the workload becomes unhealthy. The candidate begins no new term until Resume.
+func (c *Candidate) Retire() error { return c.order(candidate.Event{Kind: candidate.Retire}) }
+
 // StepDown makes the candidate inactive, and releases the lease when the workload has stopped.
 // After the release, the candidate does not contend for the time rest. StepDown returns an error if
 // the candidate does not hold the lease.
@@ -37,11 +41,12 @@ func (c *Candidate) StepDown(rest time.Duration) error {
 // Pause ends the current term as StepDown does. The candidate does not contend until Resume.
 func (c *Candidate) Pause() error { return c.order(candidate.Event{Kind: candidate.Pause}) }
 
-// Resume ends a pause, a drain, or the rest after a step-down.
+// Resume ends a pause, a drain, a retirement, or the rest after a step-down.
 func (c *Candidate) Resume() error { return c.order(candidate.Event{Kind: candidate.Resume}) }
 
 // Stopped reports that the workload has stopped, so that a hand-over does not wait for the stop
 // budget. It returns an error if the candidate is active, because its workload may act at any time.
+// After Retire, an active candidate drains instead.
 func (c *Candidate) Stopped() error { return c.order(candidate.Event{Kind: candidate.StoppedActing}) }
 
 // CommandEnded reports that the workload, a command, has exited, and whether it failed. The

@@ -37,7 +37,7 @@ func ParsePause(s string) (time.Duration, error) {
 
 var controlPaths = []string{
 	"/v1/command", "/v1/command/ended", "/v1/command/succeeded",
-	"/v1/drain", "/v1/pause", "/v1/resume", "/v1/step-down", "/v1/stopped",
+	"/v1/drain", "/v1/pause", "/v1/resume", "/v1/retire", "/v1/step-down", "/v1/stopped",
 }
 
 type control struct {
@@ -55,6 +55,7 @@ func NewControlHandler(source Source, verbs Verbs, commands Commands) http.Handl
 		"/v1/drain":  c.withoutQuery(verbs.Drain),
 		"/v1/pause":  c.withoutQuery(verbs.Pause),
 		"/v1/resume": c.withoutQuery(verbs.Resume),
+		"/v1/retire": c.withoutQuery(verbs.Retire),
 		"/v1/stopped": func(w http.ResponseWriter, r *http.Request) {
 			c.withoutQuery(func() error {
 				if commands.OthersRun(r.Header.Get(CommandHeader)) {

@@ -33,6 +33,7 @@ func (v *verbs) do(verb string) error {
 	return v.err
 }
 
+func (v *verbs) Retire() error                  { return v.do("retire") }
 func (v *verbs) Drain() error                   { return v.do("drain") }
 func (v *verbs) StepDown(d time.Duration) error { return v.do("step-down " + d.String()) }
 func (v *verbs) Pause() error                   { return v.do("pause") }
@@ -65,6 +66,7 @@ func local(r *http.Request) { r.Host = "127.0.0.1:8485" }
 func TestVerbs(t *testing.T) {
 	for target, want := range map[string]string{
 		"/v1/drain": "drain", "/v1/pause": "pause", "/v1/resume": "resume", "/v1/stopped": "stopped",
+		"/v1/retire":    "retire",
 		"/v1/step-down": "step-down 30s", "/v1/step-down?for=90s": "step-down 1m30s", "/v1/step-down?for=0s": "step-down 0s",
 		"/v1/command/ended?failed=true": "ended true false", "/v1/command/ended?failed=false": "ended false false",
 		"/v1/command/succeeded": "succeeded",

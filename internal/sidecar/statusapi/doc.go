@@ -29,6 +29,8 @@ type Source interface {
 // that does not apply in the current state returns an *election.RefusedError.
 type Verbs interface { //nolint:interfacebloat // one method for each endpoint
 	Drain() error
+	// Retire keeps a holder active until its workload has ended. No new term begins.
+	Retire() error
 	StepDown(pause time.Duration) error
 	Pause() error
 	Resume() error
