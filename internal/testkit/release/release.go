@@ -1,0 +1,125 @@
+// Package release checks out and builds earlier releases of podlease from the Git history, so that
+// tests can compare them with the working tree, and run them beside it.
+package release
+
+import (
+	"bytes"
+	"context"
+	_ "embed"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+//go:embed releases.txt
+var list string
+
+// Release is a released commit.
+type Release struct{ Name, Commit string }
+
+// All returns the releases, the oldest first.
+func All() []Release {
+	var all []Release
+	for line := range strings.Lines(list) {
+		if name, commit, _ := strings.Cut(strings.TrimSpace(line), " "); name != "" && name != "#" {
+			all = append(all, Release{name, commit})
+		}
+	}
+	return all
+}
+
+// Last returns the latest release.
+func Last() Release {
+	all := All()
+	return all[len(all)-1]
+}
+
+// Tree is a folder with the source of podlease.
+type Tree string
+
+// WorkingTree returns the source that the test was built from.
+func WorkingTree(ctx context.Context) (Tree, error) {
+	dir, err := Tree(".").Run(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/podlease/podlease")
+	return Tree(strings.TrimSpace(dir)), err
+}
+
+// Checkout returns the source of the release. It stays in the user's cache, because Go's build
+// cache depends on the folder. Several processes may call Checkout at once.
+func (r Release) Checkout(ctx context.Context) (Tree, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	tree := Tree(filepath.Join(cache, "podlease-releases", r.Commit))
+	if tree.Has("go.mod") {
+		return tree, nil
+	}
+	if err := r.extract(ctx, string(tree)); err != nil && !tree.Has("go.mod") {
+		return "", fmt.Errorf("check out release %s: %w", r.Name, err)
+	}
+	return tree, nil
+}
+
+// extract creates dir with all files, or not at all.
+func (r Release) extract(ctx context.Context, dir string) error {
+	repository, err := WorkingTree(ctx)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(dir), 0o750); err != nil {
+		return err
+	}
+	temporary, err := os.MkdirTemp(filepath.Dir(dir), "incomplete-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temporary)
+	archive := filepath.Join(temporary, "source.tar")
+	if _, err := repository.Run(ctx, "git", "archive", "--prefix=source/", "--output="+archive, r.Commit); err != nil {
+		return fmt.Errorf("%w: the clone needs its history: run git fetch --unshallow", err)
+	}
+	if _, err := Tree(temporary).Run(ctx, "tar", "--no-same-owner", "-xf", archive); err != nil {
+		return err
+	}
+	return os.Rename(filepath.Join(temporary, "source"), dir)
+}
+
+// Path returns the path of a file in the tree, such as charts/podlease.
+func (t Tree) Path(name string) string { return filepath.Join(string(t), name) }
+
+// Has reports whether the tree has a file or folder.
+func (t Tree) Has(name string) bool {
+	_, err := os.Stat(t.Path(name))
+	return err == nil
+}
+
+// Build builds all programs of the tree, and returns their folder.
+func (t Tree) Build(ctx context.Context) (dir string, err error) {
+	dir = t.Path("build/programs")
+	_, err = t.Run(ctx, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", dir+"/", "./cmd/...")
+	return dir, err
+}
+
+// Images builds the images with the tree's own Makefile, and returns their docker archives. The
+// version is their tag.
+func (t Tree) Images(ctx context.Context, version string) (archives []string, err error) {
+	dir := t.Path("build/images-" + version)
+	if _, err := t.Run(ctx, "make", "image", "VERSION="+version, "IMAGES="+dir); err != nil {
+		return nil, err
+	}
+	return filepath.Glob(filepath.Join(dir, "*.tar"))
+}
+
+// Run runs a program in the tree, and returns its standard output.
+func (t Tree) Run(ctx context.Context, program string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, program, args...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Stderr = string(t), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return string(out), nil
+}
