@@ -1,4 +1,5 @@
-// Package exit turns the error of a command into an exit code and one line of text.
+// Package exit has the exit codes of all programs, and turns the error of a program into an exit
+// code and one line of text.
 package exit
 
 import (
@@ -7,17 +8,32 @@ import (
 	"io"
 	"strings"
 
-	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// Exit codes that mean the same in every program of podlease.
+// The exit codes. Each means the same in every program of podlease. Scripts and the restart rules
+// of Pods rely on them.
 const (
-	Other    = 1
-	Settings = 2
-	Unfit    = 3 // too many nodes are ineligible for a quorum
+	OK            = 0
+	Other         = 1
+	Settings      = 2
+	Unfit         = 3   // too many nodes are ineligible for a quorum
+	Lost          = 42  // the lease was lost, with --on-loss=exit
+	NotRecorded   = 74  // the run has succeeded, but too few nodes have recorded that (EX_IOERR)
+	GaveUp        = 75  // the lease was not available in time, so the command has not run (EX_TEMPFAIL)
+	NotExecutable = 126 // the command cannot start, as in a shell
+	NotFound      = 127 // the command does not exist, as in a shell
+	Signalled     = 128 // plus the number of the signal, as in a shell
 )
+
+// Error is an error with its own exit code.
+type Error struct {
+	Code int
+	Text string
+}
+
+func (e *Error) Error() string { return e.Text }
 
 // Code is an exit code that needs no text, such as that of the command of podlease exec.
 type Code int //nolint:errname // exit.Code reads better
@@ -30,14 +46,14 @@ func Report(err error, program string, stderr io.Writer) int {
 		return int(code)
 	}
 	if err == nil {
-		return 0
+		return OK
 	}
 	fmt.Fprintf(stderr, "%s: %s\n", program, strings.Join(strings.Fields(err.Error()), " "))
 	return codeOf(err)
 }
 
 func codeOf(err error) int {
-	if e, ok := errors.AsType[*guard.ExitError](err); ok {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	if _, ok := errors.AsType[*settings.Error](err); ok {

@@ -3,14 +3,13 @@ package fencing
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"strings"
 	"time"
+
+	"github.com/podlease/podlease/internal/sidecarclient"
 )
 
 const (
@@ -18,8 +17,6 @@ const (
 	defaultURL = "http://127.0.0.1:8484"
 	// requestTimeout is generous: the sidecar is in the same Pod, and answers from memory.
 	requestTimeout = 2 * time.Second
-	// maxDocument bounds a response. The leadership document has about 500 bytes.
-	maxDocument = 1 << 16
 )
 
 // Sidecar is a client for the podlease-sidecar in the same Pod. The zero value is ready for use.
@@ -66,54 +63,16 @@ func elapsed(from, to time.Time) time.Duration {
 // the process may act only as long as an earlier answer allows.
 func (s Sidecar) Leadership(ctx context.Context) (Leadership, error) {
 	base := strings.TrimSuffix(cmp.Or(s.URL, os.Getenv("PODLEASE_URL"), defaultURL), "/")
-	l, err := s.request(ctx, base+"/v1/leadership")
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	sent := time.Now()
+	d, err := sidecarclient.Client{URL: base, HTTP: cmp.Or(s.Client, http.DefaultClient)}.Leadership(ctx)
 	if err != nil {
 		return Leadership{}, fmt.Errorf("ask podlease-sidecar at %s for the leadership: %w", base, err)
 	}
-	return l, nil
-}
-
-func (s Sidecar) request(ctx context.Context, url string) (Leadership, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	//nolint:gosec // the address comes from the caller or its environment
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
-	if err != nil {
-		return Leadership{}, err
-	}
-	sent := time.Now()
-	response, err := cmp.Or(s.Client, http.DefaultClient).Do(request) //nolint:gosec // as above
-	if err != nil {
-		return Leadership{}, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return Leadership{}, fmt.Errorf("status %s", response.Status)
-	}
-	return parseLeadership(response.Body, sent)
-}
-
-func parseLeadership(body io.Reader, sent time.Time) (Leadership, error) {
-	var document struct {
-		Role         string `json:"role"`
-		Active       bool   `json:"active"`
-		Holder       string `json:"holder"`
-		FencingToken uint64 `json:"fencingToken"`
-		Term         string `json:"term"`
-		ValidForMs   int64  `json:"validForMs"`
-		Reason       string `json:"reason"`
-	}
-	if err := json.NewDecoder(io.LimitReader(body, maxDocument)).Decode(&document); err != nil {
-		return Leadership{}, fmt.Errorf("read the leadership document: %w", err)
-	}
-	if document.Role == "" {
-		return Leadership{}, errors.New("the response is not a leadership document: it has no role: check the address")
-	}
-	l := Leadership{
-		Token: document.FencingToken, Term: document.Term, Holder: document.Holder, Reason: document.Reason, sentAt: sent,
-	}
-	if document.Active {
-		l.validFor = time.Duration(document.ValidForMs) * time.Millisecond
+	l := Leadership{Token: d.FencingToken, Term: d.Term, Holder: d.Holder, Reason: d.Reason, sentAt: sent}
+	if d.Active {
+		l.validFor = time.Duration(d.ValidForMs) * time.Millisecond
 	}
 	return l, nil
 }

@@ -5,17 +5,14 @@
 // lease.
 package guard
 
+import "github.com/podlease/podlease/internal/exit"
+
 // Exit codes of the guard. If the command exits by itself, the guard exits with the command's code.
 const (
-	ExitLost        = 42 // the lease was lost while the command ran, with Config.ExitOnLoss
-	ExitNotRecorded = 74 // the run has succeeded, but too few nodes have recorded that (EX_IOERR)
-	ExitGaveUp      = 75 // the lease was not available in time (EX_TEMPFAIL)
+	ExitLost        = exit.Lost        // the lease was lost while the command ran, with Config.ExitOnLoss
+	ExitNotRecorded = exit.NotRecorded // the run has succeeded, but too few nodes have recorded that (EX_IOERR)
+	ExitGaveUp      = exit.GaveUp      // the lease was not available in time (EX_TEMPFAIL)
 )
 
 // ExitError makes the guard exit with a code that is not the command's.
-type ExitError struct {
-	Code int
-	Text string
-}
-
-func (e *ExitError) Error() string { return e.Text }
+type ExitError = exit.Error

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -102,22 +103,10 @@ func (h *readOnly) holder(w http.ResponseWriter, _ *http.Request) {
 	}{h.source.Leadership().Holder})
 }
 
-// checks is the body of /readyz and /livez.
-type checks struct {
-	OK     bool    `json:"ok"`
-	Checks []check `json:"checks"`
-	// Nodes say which node has a problem, and which. OK does not depend on them.
-	Nodes []check `json:"nodes,omitempty"`
-}
-
-type check struct {
-	Name   string `json:"name"`
-	OK     bool   `json:"ok"`
-	Detail string `json:"detail"`
-}
+type check = sidecarclient.Check
 
 func writeChecks(w http.ResponseWriter, nodes []check, list ...check) {
-	all := checks{OK: true, Checks: list, Nodes: nodes}
+	all := sidecarclient.Checks{OK: true, Checks: list, Nodes: nodes}
 	for _, c := range list {
 		all.OK = all.OK && c.OK
 	}

@@ -14,9 +14,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecarclient"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
-	"github.com/podlease/podlease/pkg/election"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -26,7 +25,7 @@ const redisNodes = "redis-0:6379,redis-1:6379,redis-2:6379"
 
 // sidecar is a fake sidecar.
 type sidecar struct {
-	statusapi.Document
+	sidecarclient.Document
 	nodes []map[string]any // of /readyz
 }
 
@@ -44,10 +43,10 @@ func (s *sidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // answersAs returns a sidecar that reaches all three nodes. A standby needs a reason.
 func answersAs(role, reason string) *sidecar {
-	s := &sidecar{Document: statusapi.Document{
+	s := &sidecar{Document: sidecarclient.Document{
 		Lock: "any", Identity: "any", Role: role, Active: role == "active", Reason: reason, State: "held-by-other",
-		Since: statusapi.Time{Time: time.Now().Add(-3 * time.Hour)}, AsOf: statusapi.Time{Time: time.Now()},
-		Quorum: election.Quorum{Size: 3, Needed: 2},
+		Since: sidecarclient.Time{Time: time.Now().Add(-3 * time.Hour)}, AsOf: sidecarclient.Time{Time: time.Now()},
+		Quorum: sidecarclient.Quorum{Size: 3, Needed: 2},
 	}}
 	if s.Active {
 		s.State, s.FencingToken = "active", 42

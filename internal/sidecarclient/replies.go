@@ -1,0 +1,82 @@
+package sidecarclient
+
+import "time"
+
+// FencingTokenHeader carries the fencing token while the candidate is active.
+const FencingTokenHeader = "Podlease-Fencing-Token"
+
+// StopBudgetHeader carries the stop budget in every reply, such as 2.5s. After the candidate stops
+// being active, no other candidate can acquire the lease for that long.
+const StopBudgetHeader = "Podlease-Stop-Budget"
+
+// CommandHeader names the podlease exec that sends a request, with a text that no other one uses.
+// When its command has ended, the sidecar then knows whether the command of another one may still
+// run.
+const CommandHeader = "Podlease-Command"
+
+// Document is the leadership document, the body of most answers.
+type Document struct {
+	Lock     string `json:"lock"`
+	Identity string `json:"identity"`
+	// RunID names the run of scheduled work that the lease is for.
+	RunID string `json:"runID,omitempty"`
+	// Role is "active" or "standby".
+	Role   string `json:"role"`
+	Active bool   `json:"active"`
+	// Holder is the identity of the holder, or empty if this candidate knows of none.
+	Holder string `json:"holder"`
+	// FencingToken grows with every term; 0 unless active.
+	FencingToken uint64 `json:"fencingToken"`
+	// Term is random and unique to the term.
+	Term string `json:"term"`
+	// Since is when the current role began.
+	Since Time `json:"since"`
+	// ValidForMs is for how many milliseconds after AsOf the candidate stays active even if no
+	// renewal succeeds; 0 unless active.
+	ValidForMs int64  `json:"validForMs"`
+	Quorum     Quorum `json:"quorum"`
+	Draining   bool   `json:"draining"`
+	// State is one of the values of election.State, for programs.
+	State string `json:"state"`
+	// Reason says why a standby is not active, for people.
+	Reason string `json:"reason"`
+	// AsOf is when the candidate computed the reply.
+	AsOf Time `json:"asOf"`
+}
+
+// Time is encoded in UTC with milliseconds.
+type Time struct{ time.Time }
+
+const timeFormat = `"2006-01-02T15:04:05.000Z07:00"`
+
+// MarshalJSON implements json.Marshaler.
+func (t Time) MarshalJSON() ([]byte, error) {
+	return t.UTC().AppendFormat(make([]byte, 0, len(timeFormat)), timeFormat), nil
+}
+
+// Quorum is how many votes the candidate's lease has.
+type Quorum struct {
+	Size   int `json:"size"`   // configured nodes
+	Needed int `json:"needed"` // votes that make a lease
+	Held   int `json:"held"`   // valid votes
+}
+
+// Checks is the body of /readyz and /livez.
+type Checks struct {
+	OK     bool    `json:"ok"`
+	Checks []Check `json:"checks"`
+	// Nodes say which node has a problem, and which. OK does not depend on them.
+	Nodes []Check `json:"nodes,omitempty"`
+}
+
+// Check is the result of one check. For a Redis node, OK means that it answers and is eligible.
+type Check struct {
+	Name   string `json:"name"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
+}
+
+// Problem is the body of a reply to a request that has failed.
+type Problem struct {
+	Error string `json:"error"`
+}
