@@ -1,15 +1,15 @@
-package main
+package service
 
 import (
 	"context"
 	"errors"
 	"net"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -35,9 +35,9 @@ func TestASidecarWithAFailedListenerKeepsTheLease(t *testing.T) {
 		}
 		return ln
 	}
-	opt, _ := newOptions()
 	s := &sidecar{
-		opt: opt, log: logr.Discard(), metrics: statusapi.NewMetrics(buildInfo()), detector: newLossDetector(time.Second),
+		opt: &config.Config{}, log: logr.Discard(),
+		metrics: statusapi.NewMetrics(statusapi.Build{}), detector: newLossDetector(time.Second),
 		locker: locker("a"), status: listen(), control: listen(),
 	}
 	var err error
@@ -56,21 +56,5 @@ func TestASidecarWithAFailedListenerKeepsTheLease(t *testing.T) {
 	}
 	if _, err := locker("b").TryAcquire(context.Background(), "x"); !errors.Is(err, redlock.ErrHeld) {
 		t.Errorf("TryAcquire by another candidate returned %v, want ErrHeld", err)
-	}
-}
-
-func TestAnAddressInUseIsNamed(t *testing.T) {
-	other, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-	address := other.Addr().String()
-	for _, name := range []string{"listen", "control-listen"} {
-		code, _, stderr := runWith(t, nil, "--lock=x", "--redis=127.0.0.1:1", "--publish=none",
-			"--listen=127.0.0.1:0", "--control-listen=127.0.0.1:0", "--"+name+"="+address) // the last value counts
-		if code != exitOther || !strings.Contains(stderr, "--"+name+" ") || !strings.Contains(stderr, address) {
-			t.Errorf("exit code %d, stderr %q, want 1 and a message that names --%s and %s", code, stderr, name, address)
-		}
 	}
 }

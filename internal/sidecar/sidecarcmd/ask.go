@@ -1,4 +1,4 @@
-package main
+package sidecarcmd
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/settings"
+	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 )
 
@@ -46,7 +47,7 @@ const timeoutAllowed = "a duration above 0s and at most 10m, such as 5s"
 
 func newRequest(subcommand string) (*request, *settings.Flags) {
 	r, f := &request{subcommand: subcommand}, settings.NewFlags(program+" "+subcommand)
-	f.String(&r.address, defaultControlListen, controlListenFlag)
+	config.AddControlListen(f, &r.address)
 	f.Duration(&r.timeout, 5*time.Second, settings.Flag{
 		Name: "timeout", Usage: "how long to wait for the sidecar's reply", Allowed: timeoutAllowed,
 	})
@@ -66,8 +67,6 @@ func askSidecar(ctx context.Context, subcommand string, args, env []string, stdo
 	case errors.Is(err, settings.ErrHelp):
 		writeSubcommandHelp(stdout, subcommand, f)
 		return nil
-	case errors.Is(err, settings.ErrVersion):
-		return writeVersion(stdout)
 	case err != nil:
 		return err
 	}
@@ -85,7 +84,7 @@ func (r *request) parse(f *settings.Flags, args, env []string) error {
 	if err := f.Parse(args, env); err != nil {
 		return err
 	}
-	if err := checkControlListen(f, r.address); err != nil {
+	if err := config.CheckControlListen(f, r.address); err != nil {
 		return err
 	}
 	if r.timeout <= 0 || r.timeout > 10*time.Minute {

@@ -1,4 +1,5 @@
-package main
+// Package sidecarcmd is the command line of podlease-sidecar: subcommands, help and exit codes.
+package sidecarcmd
 
 import (
 	"context"
@@ -8,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/podlease/podlease/internal/settings"
+	"github.com/podlease/podlease/internal/sidecar/config"
+	"github.com/podlease/podlease/internal/sidecar/service"
+	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -20,21 +24,22 @@ const (
 	exitLost  = 42 // the lease was lost, with --on-loss=exit
 )
 
-const program = "podlease-sidecar"
+const program = config.Program
 
-// errLost is the reason for the exit after a loss, with --on-loss=exit.
-var errLost = errors.New("lease lost, with --on-loss=exit")
-
-// run runs one command line and returns the exit code.
-func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int {
-	err := dispatch(ctx, args, env, stdout, stderr)
+// Run runs one command line and returns the exit code. version is empty unless this is a release.
+func Run(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
+	build := buildInfo(version)
+	err := dispatch(ctx, build, args, env, stdout, stderr)
+	if errors.Is(err, settings.ErrVersion) {
+		err = writeVersion(stdout, build)
+	}
 	if err != nil {
 		fmt.Fprintf(stderr, "%s: %s\n", program, oneLine(err.Error()))
 	}
 	return exitCode(err)
 }
 
-func dispatch(ctx context.Context, args, env []string, stdout, stderr io.Writer) error {
+func dispatch(ctx context.Context, build statusapi.Build, args, env []string, stdout, stderr io.Writer) error {
 	if len(args) > 0 && isSubcommand(args[0]) {
 		return askSidecar(ctx, args[0], args[1:], env, stdout)
 	}
@@ -42,18 +47,16 @@ func dispatch(ctx context.Context, args, env []string, stdout, stderr io.Writer)
 		return &settings.Error{Text: fmt.Sprintf("unknown command %q: want %s, or only flags; see --help",
 			args[0], strings.Join(subcommandNames(), ", "))}
 	}
-	opt, flags := newOptions()
-	err := opt.parse(flags, args, env)
+	opt, err := config.Parse(args, env)
 	switch {
 	case errors.Is(err, settings.ErrHelp):
-		writeHelp(stdout, flags)
+		writeHelp(stdout, config.Flags())
 		return nil
-	case errors.Is(err, settings.ErrVersion):
-		return writeVersion(stdout)
 	case err != nil:
 		return err
 	}
-	return serve(ctx, opt, opt.logging.Logger(stderr))
+	tuneMemory()
+	return service.Run(ctx, opt, build, opt.Logging.Logger(stderr))
 }
 
 func exitCode(err error) int {
@@ -65,7 +68,7 @@ func exitCode(err error) int {
 		return exitUsage
 	case errors.Is(err, election.ErrUnfit):
 		return exitUnfit
-	case errors.Is(err, errLost):
+	case errors.Is(err, service.ErrLost):
 		return exitLost
 	}
 	return exitOther

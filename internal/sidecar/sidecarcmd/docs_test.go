@@ -1,4 +1,4 @@
-package main
+package sidecarcmd
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 // section returns the part of docs/sidecar.md under a heading of level two.
 func section(t *testing.T, heading string) string {
 	t.Helper()
-	doc, err := os.ReadFile("../../docs/sidecar.md")
+	doc, err := os.ReadFile("../../../docs/sidecar.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func firstCells(text string) string {
 
 func TestDocumentationHasTheFlagsOfTheHelp(t *testing.T) {
 	var help bytes.Buffer
-	if code := run(t.Context(), []string{"--help"}, nil, &help, os.Stderr); code != exitOK {
+	if code := Run(t.Context(), "", []string{"--help"}, nil, &help, os.Stderr); code != exitOK {
 		t.Fatalf("--help exits with %d, want 0", code)
 	}
 	got := matches("`(--[a-z-]+)`", firstCells(section(t, "Flags")))

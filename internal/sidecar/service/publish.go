@@ -1,4 +1,4 @@
-package main
+package service
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/apiserver"
+	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/leasetoken"
 	"github.com/podlease/podlease/internal/sidecar/podstatus"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
@@ -20,17 +21,17 @@ type kubernetes struct {
 	recorder  *podstatus.Recorder
 }
 
-func newKubernetes(opt *options, log logr.Logger) (*kubernetes, error) {
-	if opt.publish != publishKubernetes {
+func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
+	if opt.Publish != config.PublishKubernetes {
 		return nil, nil
 	}
-	api, err := apiserver.InCluster(opt.serviceAccountDir)
+	api, err := apiserver.InCluster(opt.ServiceAccountDir)
 	if err != nil {
 		return nil, err
 	}
-	pod := podstatus.Pod{Namespace: opt.identity.PodNamespace, Name: opt.identity.PodName, UID: opt.identity.PodUID}
+	pod := podstatus.Pod{Namespace: opt.Identity.PodNamespace, Name: opt.Identity.PodName, UID: opt.Identity.PodUID}
 	publisher, err := podstatus.New(podstatus.Config{
-		API: api, Pod: pod, RoleLabel: opt.roleLabel, ReadinessGate: opt.readinessGate, Log: log.WithName("publisher"),
+		API: api, Pod: pod, RoleLabel: opt.RoleLabel, ReadinessGate: opt.ReadinessGate, Log: log.WithName("publisher"),
 	})
 	if err != nil {
 		return nil, err
@@ -44,16 +45,16 @@ func newKubernetes(opt *options, log logr.Logger) (*kubernetes, error) {
 
 // newTokens returns the source of fencing tokens for --fencing=kubernetes. For other values, it
 // returns nil.
-func newTokens(opt *options) (election.TokenSource, error) {
-	if opt.fencing != fencingKubernetes {
+func newTokens(opt *config.Config) (election.TokenSource, error) {
+	if opt.Fencing != config.FencingKubernetes {
 		return nil, nil
 	}
-	api, err := apiserver.InCluster(opt.serviceAccountDir)
+	api, err := apiserver.InCluster(opt.ServiceAccountDir)
 	if err != nil {
 		return nil, err
 	}
 	return leasetoken.New(leasetoken.Config{
-		API: api, Namespace: opt.identity.PodNamespace, Lock: opt.lease.Lock, Identity: opt.identity.Name,
+		API: api, Namespace: opt.Identity.PodNamespace, Lock: opt.Lease.Lock, Identity: opt.Identity.Name,
 	})
 }
 
@@ -91,12 +92,12 @@ func (k *kubernetes) record(e election.Event) {
 }
 
 // podinfo returns the reader of the downward-API files, or nil without --podinfo-dir.
-func (k *kubernetes) podinfo(opt *options, candidate *election.Candidate, log logr.Logger) *podstatus.Watch {
-	if opt.podinfoDir == "" {
+func (k *kubernetes) podinfo(opt *config.Config, candidate *election.Candidate, log logr.Logger) *podstatus.Watch {
+	if opt.PodinfoDir == "" {
 		return nil
 	}
-	live := podstatus.NewSettings(candidate, opt.priority, log)
-	return &podstatus.Watch{Dir: opt.podinfoDir, Log: log, OnChange: func(p podstatus.Podinfo) {
+	live := podstatus.NewSettings(candidate, opt.Priority, log)
+	return &podstatus.Watch{Dir: opt.PodinfoDir, Log: log, OnChange: func(p podstatus.Podinfo) {
 		live.Apply(p.Annotations)
 		if k != nil {
 			k.publisher.Observe(p.Labels)

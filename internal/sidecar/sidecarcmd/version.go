@@ -1,4 +1,4 @@
-package main
+package sidecarcmd
 
 import (
 	"fmt"
@@ -9,12 +9,9 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 )
 
-// version is the version of a release. The linker sets it.
-var version = ""
-
 // buildInfo describes this program. Without a version from the linker, it returns the version that
 // the Go command recorded.
-func buildInfo() statusapi.Build {
+func buildInfo(version string) statusapi.Build {
 	b := statusapi.Build{Version: version, GoVersion: runtime.Version()}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -34,9 +31,9 @@ func buildInfo() statusapi.Build {
 	return b
 }
 
-func writeVersion(w io.Writer) error {
+func writeVersion(w io.Writer, build statusapi.Build) error {
 	_, err := fmt.Fprintf(
-		w, "%s %s (%s, %s/%s)\n", program, buildInfo().Version, runtime.Version(), runtime.GOOS, runtime.GOARCH,
+		w, "%s %s (%s, %s/%s)\n", program, build.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH,
 	)
 	return err
 }

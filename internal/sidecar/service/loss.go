@@ -1,12 +1,16 @@
-package main
+package service
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/podlease/podlease/internal/boottime"
 	"github.com/podlease/podlease/pkg/election"
 )
+
+// ErrLost is the reason for the exit after a loss, with --on-loss=exit.
+var ErrLost = errors.New("lease lost, with --on-loss=exit")
 
 // lossDetector notices that the lease was lost, for --on-loss=exit. Normally the candidate reports
 // the loss with an event. If the election loop hangs, the detector notices that the term has ended

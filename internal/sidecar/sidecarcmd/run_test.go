@@ -1,35 +1,20 @@
-package main
+package sidecarcmd
 
 import (
 	"bytes"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/podlease/podlease/internal/settings"
+	"github.com/podlease/podlease/internal/sidecar/config"
 )
 
 // required has the required flags.
 var required = []string{"--lock=orders", "--redis=a:6379,b:6379,c:6379"}
-
-// parseOptions parses the required flags and then args.
-func parseOptions(t *testing.T, env []string, args ...string) (*options, error) {
-	t.Helper()
-	o, f := newOptions()
-	return o, o.parse(f, append(append([]string{}, required...), args...), env)
-}
-
-func mustParse(t *testing.T, env []string, args ...string) *options {
-	t.Helper()
-	o, err := parseOptions(t, env, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return o
-}
 
 // wrongValues are wrong values of each flag. {empty} is an empty file, and {missing} a missing one.
 var wrongValues = map[string]struct {
@@ -216,14 +201,11 @@ func assertUsageError(t *testing.T, code int, stdout, stderr string) {
 func runWith(t *testing.T, env []string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, err bytes.Buffer
-	code = run(t.Context(), args, env, &out, &err)
+	code = Run(t.Context(), "", args, env, &out, &err)
 	return code, out.String(), err.String()
 }
 
-func flagNames() []string {
-	_, f := newOptions()
-	return f.Names()
-}
+func flagNames() []string { return config.Flags().Names() }
 
 func TestMissingFlagIsNamed(t *testing.T) {
 	for _, name := range []string{"lock", "redis"} {
@@ -248,191 +230,6 @@ func TestWrongVariableIsNamed(t *testing.T) {
 		if !strings.Contains(stderr, want) {
 			t.Errorf("message %q does not contain %s", stderr, want)
 		}
-	}
-}
-
-func TestDefaultsFollowTheTTL(t *testing.T) {
-	tests := map[string]struct {
-		args                                 []string
-		renew, stop, nodeTimeout, quarantine time.Duration
-	}{
-		"none given": {nil, 2 * time.Second, 2500 * time.Millisecond, 200 * time.Millisecond, 31 * time.Second},
-		"shortest": {
-			[]string{"--ttl=500ms"}, 100 * time.Millisecond, 125 * time.Millisecond, 20 * time.Millisecond, 31 * time.Second,
-		},
-		"long": {
-			[]string{"--ttl=60s", "--quarantine=90s"}, 12 * time.Second, 15 * time.Second, 500 * time.Millisecond,
-			90 * time.Second,
-		},
-		"switched off": {
-			[]string{"--stop-budget=0s", "--quarantine=0s"}, 2 * time.Second, 0, 200 * time.Millisecond, 0,
-		},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			l := mustParse(t, nil, tt.args...).lease
-			got := []time.Duration{l.RenewInterval, l.StopBudget, l.NodeTimeout, l.Quarantine}
-			want := []time.Duration{tt.renew, tt.stop, tt.nodeTimeout, tt.quarantine}
-			for i := range got {
-				if got[i] != want[i] {
-					t.Errorf("renew, stop, node timeout, quarantine: got %v, want %v", got, want)
-				}
-			}
-		})
-	}
-}
-
-func TestDefaults(t *testing.T) {
-	o := mustParse(t, nil)
-	got := []any{
-		o.lease.TTL, o.lease.KeyPrefix, o.listen, o.controlListen, o.publish, o.roleLabel, o.fencing,
-		o.appHealthFailures, o.appHealthInterval, o.onLoss, o.priority, o.drainTimeout, o.logging.Level, o.logging.Format,
-		o.nativeSidecar, o.readinessGate, o.redis.AllowUnfit, o.lease.BareKey,
-	}
-	want := []any{
-		10 * time.Second, "podlease:", ":8484", "127.0.0.1:8485", "none", "podlease.io/role", "redis",
-		3, time.Second, "none", 0, 25 * time.Second, "info", "json",
-		false, false, false, false,
-	}
-	for i := range want {
-		if got[i] != want[i] {
-			t.Errorf("default %d: got %v, want %v", i, got[i], want[i])
-		}
-	}
-}
-
-func TestFlagWinsOverEnvironment(t *testing.T) {
-	env := []string{
-		"PODLEASE_TTL=5s", "PODLEASE_STOP_BUDGET=1s", "PODLEASE_REDIS=x:1", "PODLEASE_KEY_PREFIX=",
-		"PODLEASE_PORT=tcp://10.0.0.1:80", "PODLEASE_SERVICE_HOST=10.0.0.1", "PODLEASE_VERSION=1.2.3",
-	}
-	o := mustParse(t, env, "--ttl=6s")
-	if o.lease.TTL != 6*time.Second || o.lease.StopBudget != time.Second {
-		t.Errorf("ttl %v, stop budget %v, want 6s and 1s", o.lease.TTL, o.lease.StopBudget)
-	}
-	if len(o.redis.Nodes) != 3 {
-		t.Errorf("%d nodes, want only the 3 of the flag", len(o.redis.Nodes))
-	}
-	if o.lease.KeyPrefix != "podlease:" {
-		t.Errorf("key prefix %q, want the default although the variable is empty", o.lease.KeyPrefix)
-	}
-}
-
-func TestEnvironmentVariablesSetFlags(t *testing.T) {
-	o, f := newOptions()
-	err := o.parse(f, nil, []string{
-		"PODLEASE_LOCK=orders", "PODLEASE_REDIS=a:1, b:1,c:1", "PODLEASE_NATIVE_SIDECAR=true", "PODLEASE_PRIORITY=-5",
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if o.lease.Lock != "orders" || len(o.redis.Nodes) != 3 || !o.nativeSidecar || o.priority != -5 {
-		t.Errorf("options %+v do not have the values of the variables", o)
-	}
-}
-
-func TestRedisMayBeRepeated(t *testing.T) {
-	o, f := newOptions()
-	args := []string{"--lock=a", "--redis=a:1", "--redis=rediss://user@B:2/3,unix:///run/redis.sock"}
-	if err := o.parse(f, args, nil); err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	for _, n := range o.redis.Nodes {
-		names = append(names, n.Name)
-	}
-	if got, want := strings.Join(names, " "), "a:1 b:2/3 unix:///run/redis.sock"; got != want {
-		t.Errorf("nodes %q, want %q", got, want)
-	}
-}
-
-func TestWarnings(t *testing.T) {
-	tests := map[string]struct {
-		env  []string
-		args []string
-		want string
-	}{
-		"one node": {nil, []string{"--redis=d:1"}, "one Redis node"},
-		"even": {
-			nil, []string{"--redis=d:1,e:1"},
-			"an even number of nodes (2) tolerates no more failures than one node fewer: use 3 nodes",
-		},
-		"no quarantine":     {nil, []string{"--quarantine=0s"}, "quarantine is off"},
-		"unknown Pod":       {[]string{"KUBERNETES_SERVICE_HOST=10.0.0.1"}, nil, "not published"},
-		"negative, testing": {[]string{"PODLEASE_UNSAFE_TESTING=1"}, []string{"--stop-budget=-1s"}, "two candidates"},
-		"no warning":        {nil, nil, ""},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			o, f := newOptions()
-			if err := o.parse(f, withRequired(tt.args), tt.env); err != nil {
-				t.Fatal(err)
-			}
-			got := strings.Join(o.warnings, "; ")
-			if !strings.Contains(got, tt.want) || (tt.want == "") != (got == "") {
-				t.Errorf("warnings %q, want %q", got, tt.want)
-			}
-		})
-	}
-}
-
-func TestIdentity(t *testing.T) {
-	pod := []string{"POD_NAME=orders-1", "POD_NAMESPACE=shop", "POD_UID=u-1"}
-	host, err := os.Hostname()
-	if err != nil {
-		t.Fatal(err)
-	}
-	tests := map[string]struct {
-		env  []string
-		args []string
-		want string
-	}{
-		"host name":            {nil, nil, host},
-		"Pod":                  {pod, nil, "shop/orders-1"},
-		"Pod of flags":         {pod, []string{"--pod-name=other"}, "shop/other"},
-		"given":                {pod, []string{"--identity=me"}, "me"},
-		"with a cluster":       {pod, []string{"--cluster-name=east"}, "east/shop/orders-1"},
-		"given with a cluster": {nil, []string{"--identity=me", "--cluster-name=east"}, "east/me"},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			if got := mustParse(t, tt.env, tt.args...).identity.Name; got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
-			}
-		})
-	}
-}
-
-func TestPublishAuto(t *testing.T) {
-	pod := []string{"POD_NAME=orders-1", "POD_NAMESPACE=shop", "POD_UID=u-1"}
-	tests := map[string]struct {
-		env  []string
-		want string
-	}{
-		"not in a Pod":      {pod, publishNone},
-		"in a Pod":          {append(pod, "KUBERNETES_SERVICE_HOST=10.0.0.1"), publishKubernetes},
-		"in an unknown Pod": {[]string{"KUBERNETES_SERVICE_HOST=10.0.0.1"}, publishNone},
-		"none in a Pod":     {append(pod, "KUBERNETES_SERVICE_HOST=10.0.0.1", "PODLEASE_PUBLISH=none"), publishNone},
-		"not in a Pod, set": {append(pod, "PODLEASE_PUBLISH=kubernetes"), publishKubernetes},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			if got := mustParse(t, tt.env).publish; got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
-			}
-		})
-	}
-}
-
-func TestNegativeStopBudgetNeedsUnsafeTesting(t *testing.T) {
-	for _, value := range []string{"", "0", "true"} {
-		if _, err := parseOptions(t, []string{"PODLEASE_UNSAFE_TESTING=" + value}, "--stop-budget=-1s"); err == nil {
-			t.Errorf("a negative stop budget was allowed with PODLEASE_UNSAFE_TESTING=%q", value)
-		}
-	}
-	o := mustParse(t, []string{"PODLEASE_UNSAFE_TESTING=1"}, "--stop-budget=-1s")
-	if o.lease.StopBudget != -time.Second || !o.lease.Unsafe {
-		t.Errorf("stop budget %v, unsafe %v, want -1s and true", o.lease.StopBudget, o.lease.Unsafe)
 	}
 }
 
@@ -493,6 +290,22 @@ func TestSidecarLinksNoLargeLibraries(t *testing.T) {
 			if strings.HasPrefix(dep+"/", large) {
 				t.Errorf("the sidecar links %s", dep)
 			}
+		}
+	}
+}
+
+func TestAnAddressInUseIsNamed(t *testing.T) {
+	other, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	address := other.Addr().String()
+	for _, name := range []string{"listen", "control-listen"} {
+		code, _, stderr := runWith(t, nil, "--lock=x", "--redis=127.0.0.1:1", "--publish=none",
+			"--listen=127.0.0.1:0", "--control-listen=127.0.0.1:0", "--"+name+"="+address) // the last value counts
+		if code != exitOther || !strings.Contains(stderr, "--"+name+" ") || !strings.Contains(stderr, address) {
+			t.Errorf("exit code %d, stderr %q, want 1 and a message that names --%s and %s", code, stderr, name, address)
 		}
 	}
 }

@@ -1,4 +1,5 @@
-package main
+// Package service connects the parts of the sidecar, runs them, and shuts them down.
+package service
 
 import (
 	"context"
@@ -10,6 +11,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/settings"
+	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
@@ -19,7 +21,7 @@ import (
 
 // sidecar has the parts that run in the process.
 type sidecar struct {
-	opt *options
+	opt *config.Config
 	log logr.Logger
 
 	metrics    *statusapi.Metrics
@@ -34,12 +36,11 @@ type sidecar struct {
 	status, control net.Listener
 }
 
-// serve runs the sidecar until ctx ends, and then shuts it down.
-func serve(ctx context.Context, opt *options, log logr.Logger) error {
-	tuneMemory()
+// Run runs the sidecar until ctx ends, and then shuts it down.
+func Run(ctx context.Context, opt *config.Config, build statusapi.Build, log logr.Logger) error {
 	s := &sidecar{
 		opt: opt, log: log,
-		metrics: statusapi.NewMetrics(buildInfo()), detector: newLossDetector(opt.lease.StopBudget),
+		metrics: statusapi.NewMetrics(build), detector: newLossDetector(opt.Lease.StopBudget),
 	}
 	for _, step := range []func(context.Context) error{s.listen, s.openNodes, s.makeCandidate} {
 		if err := step(ctx); err != nil {
@@ -47,26 +48,26 @@ func serve(ctx context.Context, opt *options, log logr.Logger) error {
 			return err
 		}
 	}
-	s.logStart()
+	s.logStart(build.Version)
 	return s.run(ctx)
 }
 
 func (s *sidecar) listen(ctx context.Context) (err error) {
 	var lc net.ListenConfig
-	if s.status, err = lc.Listen(ctx, "tcp", s.opt.listen); err != nil {
-		return fmt.Errorf("--listen %q: %w: choose another address", s.opt.listen, err)
+	if s.status, err = lc.Listen(ctx, "tcp", s.opt.Listen); err != nil {
+		return fmt.Errorf("--listen %q: %w: choose another address", s.opt.Listen, err)
 	}
-	if s.control, err = statusapi.ListenLoopback(ctx, s.opt.controlListen); err != nil {
-		return fmt.Errorf("--control-listen %q: %w: choose another address", s.opt.controlListen, err)
+	if s.control, err = statusapi.ListenLoopback(ctx, s.opt.ControlListen); err != nil {
+		return fmt.Errorf("--control-listen %q: %w: choose another address", s.opt.ControlListen, err)
 	}
 	return nil
 }
 
 func (s *sidecar) openNodes(context.Context) error {
 	var nodes []redlock.Node
-	for _, cfg := range s.opt.redis.Configs(s.opt.lease) {
+	for _, cfg := range s.opt.Redis.Configs(s.opt.Lease) {
 		cfg.Log = s.log
-		cfg.ClientName = program
+		cfg.ClientName = config.Program
 		node, err := redisnode.New(cfg)
 		if err != nil {
 			return &settings.Error{Flag: "redis", Text: "--redis: " + err.Error()}
@@ -74,9 +75,9 @@ func (s *sidecar) openNodes(context.Context) error {
 		s.nodes = append(s.nodes, node)
 		nodes = append(nodes, node)
 	}
-	options := s.opt.lease.Options(s.opt.identity.Name)
-	options.NoFencing, options.OnRound = s.opt.fencing != fencingRedis, s.measure
-	options.RunID, options.KeepFor = s.opt.run.ID, s.opt.run.KeepFor
+	options := s.opt.Lease.Options(s.opt.Identity.Name)
+	options.NoFencing, options.OnRound = s.opt.Fencing != config.FencingRedis, s.measure
+	options.RunID, options.KeepFor = s.opt.Run.ID, s.opt.Run.KeepFor
 	var err error
 	s.locker, err = redlock.New(nodes, options)
 	if err != nil {
@@ -108,14 +109,14 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		return err
 	}
 	cfg := election.Config{
-		Lock: s.opt.lease.Lock, Priority: s.opt.priority,
+		Lock: s.opt.Lease.Lock, Priority: s.opt.Priority,
 		// podlease exec reports when its command has ended, even if only this container restarts.
-		NativeSidecar: s.opt.nativeSidecar && !s.opt.requireCommand, DrainTimeout: s.opt.drainTimeout,
+		NativeSidecar: s.opt.NativeSidecar && !s.opt.RequireCommand, DrainTimeout: s.opt.DrainTimeout,
 		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.metrics.ObserveDemotion,
 		Log: s.log,
 	}
 	switch {
-	case s.opt.requireCommand:
+	case s.opt.RequireCommand:
 		cfg.Workload = &s.command
 	case s.app != nil:
 		cfg.Workload = s.app
@@ -128,12 +129,12 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 }
 
 // newApp returns nil without --app-health.
-func newApp(opt *options) (*workload.Health, error) {
-	if opt.appHealth == "" {
+func newApp(opt *config.Config) (*workload.Health, error) {
+	if opt.AppHealth == "" {
 		return nil, nil
 	}
 	return workload.NewHealth(workload.HealthConfig{
-		URL: opt.appHealth, Interval: opt.appHealthInterval, Failures: opt.appHealthFailures,
+		URL: opt.AppHealth, Interval: opt.AppHealthInterval, Failures: opt.AppHealthFailures,
 	})
 }
 
@@ -143,19 +144,19 @@ func (s *sidecar) event(e election.Event) {
 	s.detector.event(e)
 }
 
-func (s *sidecar) logStart() {
-	for _, warning := range s.opt.warnings {
+func (s *sidecar) logStart(version string) {
+	for _, warning := range s.opt.Warnings {
 		s.log.Info("warning", "about", warning)
 	}
-	if s.opt.lease.Unsafe {
+	if s.opt.Lease.Unsafe {
 		s.log.Error(nil, "stop budget is negative: two candidates will be active at once; use this only in tests")
 	}
-	lease := s.opt.lease
-	s.log.Info("starting", "version", buildInfo().Version, "lock", lease.Lock, "identity", s.opt.identity.Name,
+	lease := s.opt.Lease
+	s.log.Info("starting", "version", version, "lock", lease.Lock, "identity", s.opt.Identity.Name,
 		"nodes", len(s.nodes), "ttl", lease.TTL.String(), "renewInterval", lease.RenewInterval.String(),
 		"stopBudget", lease.StopBudget.String(), "nodeTimeout", lease.NodeTimeout.String(),
 		"quarantine", lease.Quarantine.String(),
-		"listen", s.status.Addr().String(), "controlListen", s.control.Addr().String(), "publish", s.opt.publish)
+		"listen", s.status.Addr().String(), "controlListen", s.control.Addr().String(), "publish", s.opt.Publish)
 }
 
 // run runs the candidate until ctx ends. The endpoints and the publisher run until the candidate
@@ -187,7 +188,7 @@ func (s *sidecar) run(ctx context.Context) error {
 // lost returns the channel of losses, or nil without --on-loss=exit. Receiving from nil blocks
 // forever.
 func (s *sidecar) lost() <-chan string {
-	if s.opt.onLoss != onLossExit {
+	if s.opt.OnLoss != config.OnLossExit {
 		return nil
 	}
 	return s.detector.lost
@@ -203,7 +204,7 @@ func (s *sidecar) endLost(ctx context.Context, message string) error {
 			s.log.V(1).Info("role label not updated before the end", "reason", err.Error())
 		}
 	}
-	return fmt.Errorf("%w: %s", errLost, message)
+	return fmt.Errorf("%w: %s", ErrLost, message)
 }
 
 // startHelpers starts all parts that run beside the candidate until ctx ends.
@@ -214,7 +215,7 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 			failed <- err
 		}
 	}
-	status := statusapi.WithStopBudget(statusapi.NewHandler(s.candidate, s.metrics), s.opt.lease.StopBudget)
+	status := statusapi.WithStopBudget(statusapi.NewHandler(s.candidate, s.metrics), s.opt.Lease.StopBudget)
 	helpers.Go(func() { web(s.status, status) })
 	helpers.Go(func() { web(s.control, statusapi.NewControlHandler(s.candidate, s.candidate, &s.command)) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })
@@ -224,11 +225,11 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	if podinfo := s.kubernetes.podinfo(s.opt, s.candidate, s.log); podinfo != nil {
 		// Apply the present annotations before the candidate contends, because one may pause it.
 		if err := podinfo.Read(); err != nil {
-			s.log.Error(err, "downward API files are unreadable: the sidecar tries again", "dir", s.opt.podinfoDir)
+			s.log.Error(err, "downward API files are unreadable: the sidecar tries again", "dir", s.opt.PodinfoDir)
 		}
 		helpers.Go(func() { podinfo.Run(ctx) })
 	}
-	if s.opt.onLoss == onLossExit {
+	if s.opt.OnLoss == config.OnLossExit {
 		go s.detector.watch(ctx, s.candidate.Leadership) // the shutdown must not wait for it, because it may hang
 	}
 	return &helpers

@@ -1,0 +1,319 @@
+// Package config reads and checks the settings of the sidecar.
+package config
+
+import (
+	"net"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/podlease/podlease/internal/apiserver"
+	"github.com/podlease/podlease/internal/settings"
+	"github.com/podlease/podlease/internal/settings/nodes"
+	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/workload"
+	"github.com/podlease/podlease/pkg/election"
+)
+
+// Values of --publish, --fencing and --on-loss.
+const (
+	publishAuto       = "auto"
+	PublishKubernetes = "kubernetes"
+	PublishNone       = "none"
+
+	FencingRedis      = "redis"
+	FencingKubernetes = "kubernetes"
+	FencingOff        = "off"
+
+	OnLossNone = "none"
+	OnLossExit = "exit"
+)
+
+const defaultControlListen = "127.0.0.1:8485"
+
+// Program is the name of the sidecar's program.
+const Program = "podlease-sidecar"
+
+// Config has the settings of the sidecar. The help of the flags describes them.
+type Config struct {
+	Lease    settings.Lease
+	Redis    nodes.Settings
+	Identity settings.Identity
+	Logging  settings.Logging
+	Run      settings.Run
+
+	Listen        string
+	ControlListen string
+
+	Publish           string
+	ServiceAccountDir string
+	PodinfoDir        string
+	RoleLabel         string
+	ReadinessGate     bool
+	Fencing           string
+
+	AppHealth         string
+	AppHealthFailures int
+	AppHealthInterval time.Duration
+	RequireCommand    bool
+
+	OnLoss        string
+	Priority      int
+	NativeSidecar bool
+	DrainTimeout  time.Duration
+
+	// Warnings are about settings that are allowed, but risky.
+	Warnings []string
+}
+
+// Parse reads the sidecar's arguments and environment (NAME=value), sets defaults, and checks all
+// values. It returns settings.ErrHelp, settings.ErrVersion, or a *settings.Error.
+func Parse(args, env []string) (*Config, error) {
+	c, f := newConfig()
+	if err := c.parse(f, args, env); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Flags returns the flags that Parse reads.
+func Flags() *settings.Flags {
+	_, f := newConfig()
+	return f
+}
+
+func newConfig() (*Config, *settings.Flags) {
+	c, f := &Config{}, settings.NewFlags(Program)
+	c.Lease.AddFlags(f)
+	c.Redis.AddFlags(f)
+	c.Identity.AddFlags(f)
+	c.addPodFlags(f)
+	c.addWorkloadFlags(f)
+	f.String(&c.Listen, ":8484", settings.Flag{
+		Name: "listen", Usage: "the address of the read-only HTTP endpoints", Allowed: addressAllowed,
+	})
+	AddControlListen(f, &c.ControlListen)
+	c.Logging.AddFlags(f)
+	return c, f
+}
+
+var controlListenFlag = settings.Flag{
+	Name: "control-listen", Usage: "the address of the control endpoints, on loopback",
+	Allowed: "host:port with localhost or a loopback address, such as " + defaultControlListen,
+}
+
+const (
+	addressAllowed  = "host:port or :port, with a port from 0 to 65535"
+	priorityAllowed = "a whole number from -100 to 0"
+	failuresAllowed = "a whole number from 1 to 100"
+	intervalAllowed = "a duration from 100ms to 1m, such as 1s"
+	drainAllowed    = "a duration from 0s to 24h, such as 25s"
+	labelAllowed    = "a label's key, such as podlease.io/role"
+
+	directoryAllowed = "a directory that can be read"
+)
+
+func (c *Config) addPodFlags(f *settings.Flags) {
+	f.Enum(&c.Publish, publishAuto, []string{publishAuto, PublishKubernetes, PublishNone}, settings.Flag{
+		Name:  "publish",
+		Usage: "where to publish the role: on the Pod (kubernetes), nowhere (none), or on the Pod if there is one (auto)",
+	})
+	f.String(&c.ServiceAccountDir, apiserver.ServiceAccountDir, settings.Flag{
+		Name: "service-account-dir", Allowed: directoryAllowed,
+		Usage: "the directory of the credentials for the API server: the files token and ca.crt",
+	})
+	f.String(&c.PodinfoDir, "", settings.Flag{
+		Name: "podinfo-dir", Allowed: directoryAllowed,
+		Usage: "the directory of a downward-API volume with the files annotations and labels; " +
+			"the sidecar applies changed annotations and restores the role label",
+	})
+	f.String(&c.RoleLabel, "podlease.io/role", settings.Flag{
+		Name: "role-label", Usage: "the key of the Pod's role label", Allowed: labelAllowed,
+	})
+	f.Bool(&c.ReadinessGate, false, settings.Flag{
+		Name: "readiness-gate", Usage: "also set the Pod's condition podlease.io/active",
+	})
+	f.Enum(&c.Fencing, FencingRedis, []string{FencingRedis, FencingKubernetes, FencingOff}, settings.Flag{
+		Name: "fencing", Usage: "the source of fencing tokens: a counter on the nodes, a counter in a Lease object, or none",
+	})
+}
+
+func (c *Config) addWorkloadFlags(f *settings.Flags) {
+	f.String(&c.AppHealth, "", settings.Flag{
+		Name: "app-health", Allowed: workload.TargetAllowed,
+		Usage: "the address of the app's health check; " +
+			"while the app is unhealthy, the sidecar releases the lease and does not contend",
+	})
+	f.Int(&c.AppHealthFailures, workload.DefaultFailures, settings.Flag{
+		Name: "app-health-failures", Usage: "how many consecutive failures make the app unhealthy", Allowed: failuresAllowed,
+	})
+	f.Duration(&c.AppHealthInterval, workload.DefaultInterval, settings.Flag{
+		Name: "app-health-interval", Usage: "the time between two health checks", Allowed: intervalAllowed,
+	})
+	f.Bool(&c.RequireCommand, false, settings.Flag{
+		Name: "require-command", Usage: "contend only while podlease exec is connected and has found its command; " +
+			"release the lease when podlease exec disconnects",
+	})
+	c.Run.AddFlags(f)
+	f.Enum(&c.OnLoss, OnLossNone, []string{OnLossNone, OnLossExit}, settings.Flag{
+		Name: "on-loss", Usage: "when the sidecar loses the lease: do nothing, or exit with code 42",
+	})
+	f.Int(&c.Priority, 0, settings.Flag{
+		Name: "priority", Usage: "a candidate with a lower priority contends later; a holder keeps its lease",
+		Allowed: priorityAllowed,
+	})
+	f.Bool(&c.NativeSidecar, false, settings.Flag{
+		Name:  "native-sidecar",
+		Usage: "the workload has already stopped when the sidecar gets SIGTERM, as with Kubernetes' native sidecars",
+	})
+	f.Duration(&c.DrainTimeout, 25*time.Second, settings.Flag{
+		Name: "drain-timeout", Allowed: drainAllowed,
+		Usage: "on SIGTERM without --native-sidecar, how long to wait until the workload has stopped",
+	})
+}
+
+func (c *Config) parse(f *settings.Flags, args, env []string) error {
+	if err := f.Parse(args, env); err != nil {
+		return err
+	}
+	warnings, err := nodes.CompleteBoth(&c.Lease, &c.Redis, f)
+	if err != nil {
+		return err
+	}
+	c.Warnings = warnings
+	for _, complete := range []func(*settings.Flags) error{
+		c.Run.Complete, c.Identity.Complete, c.checkAddresses, c.checkPod, c.checkWorkload, c.checkFencing,
+	} {
+		if err := complete(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Config) checkAddresses(f *settings.Flags) error {
+	if !validAddress(c.Listen) {
+		return f.Reject("listen", c.Listen, addressAllowed)
+	}
+	if err := CheckControlListen(f, c.ControlListen); err != nil {
+		return err
+	}
+	if _, port, _ := net.SplitHostPort(c.Listen); port != "0" && c.Listen == c.ControlListen {
+		return f.Reject("control-listen", c.ControlListen, "a port that --listen does not use")
+	}
+	return nil
+}
+
+// AddControlListen adds --control-listen, which the sidecar and its subcommands share.
+func AddControlListen(f *settings.Flags, address *string) {
+	f.String(address, defaultControlListen, controlListenFlag)
+}
+
+// CheckControlListen checks the value of --control-listen.
+func CheckControlListen(f *settings.Flags, address string) error {
+	if !validAddress(address) || statusapi.CheckLoopback(address) != nil {
+		return f.Reject(controlListenFlag.Name, address, controlListenFlag.Allowed)
+	}
+	return nil
+}
+
+func validAddress(address string) bool {
+	_, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return false
+	}
+	_, err = strconv.ParseUint(port, 10, 16)
+	return err == nil
+}
+
+// labelKey matches a label's key: an optional DNS name with a slash, and a name.
+var labelKey = regexp.MustCompile(`^([a-z0-9]([a-z0-9.-]*[a-z0-9])?/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
+
+func validLabelKey(key string) bool {
+	slash := strings.IndexByte(key, '/')
+	return slash <= 253 && len(key)-slash-1 <= 63 && labelKey.MatchString(key)
+}
+
+func (c *Config) checkPod(f *settings.Flags) error {
+	if c.Publish == publishAuto {
+		c.Publish = c.automaticPublish(f)
+	}
+	switch {
+	case f.Given("service-account-dir") && !readableDir(c.ServiceAccountDir):
+		return f.Reject("service-account-dir", c.ServiceAccountDir, directoryAllowed)
+	case c.PodinfoDir != "" && !readableDir(c.PodinfoDir):
+		return f.Reject("podinfo-dir", c.PodinfoDir, directoryAllowed)
+	case !validLabelKey(c.RoleLabel):
+		return f.Reject("role-label", c.RoleLabel, labelAllowed)
+	case c.Publish == PublishKubernetes && c.Identity.PodName == "":
+		return f.Require("pod-name")
+	case c.Publish == PublishKubernetes && c.Identity.PodNamespace == "":
+		return f.Require("pod-namespace")
+	case c.Publish == PublishKubernetes && c.Identity.PodUID == "":
+		return f.Require("pod-uid")
+	case c.Publish == PublishNone && c.ReadinessGate:
+		return f.Reject(
+			"readiness-gate", "true", "--publish=kubernetes as well, because the sidecar sets a condition of the Pod",
+		)
+	}
+	return nil
+}
+
+// automaticPublish returns the value that auto stands for. The sidecar runs in a Pod if the
+// variable KUBERNETES_SERVICE_HOST exists, because the kubelet sets it in every container.
+func (c *Config) automaticPublish(f *settings.Flags) string {
+	inPod := f.Env("KUBERNETES_SERVICE_HOST") != ""
+	named := c.Identity.PodName != "" && c.Identity.PodNamespace != "" && c.Identity.PodUID != ""
+	if inPod && !named {
+		c.Warnings = append(c.Warnings,
+			"the role is not published on the Pod: set POD_NAME, POD_NAMESPACE and POD_UID, or --publish=none")
+	}
+	if inPod && named {
+		return PublishKubernetes
+	}
+	return PublishNone
+}
+
+func readableDir(path string) bool {
+	file, err := os.Open(path) //nolint:gosec // the path is a setting
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	return err == nil && info.IsDir()
+}
+
+func (c *Config) checkWorkload(f *settings.Flags) error {
+	if f.Given("app-health") {
+		if _, err := workload.ParseTarget(c.AppHealth); err != nil {
+			return f.Reject("app-health", c.AppHealth, workload.TargetAllowed)
+		}
+	}
+	switch {
+	case c.RequireCommand && c.AppHealth != "":
+		return f.Reject("require-command", "true",
+			"only one of --require-command and --app-health, because under podlease exec a standby's app does not run")
+	case c.Run.ID != "" && !c.RequireCommand:
+		return f.Reject("run-id", c.Run.ID,
+			"--require-command as well, because only podlease exec reports that the run has succeeded")
+	case c.AppHealthFailures < 1 || c.AppHealthFailures > 100:
+		return f.Reject("app-health-failures", strconv.Itoa(c.AppHealthFailures), failuresAllowed)
+	case c.AppHealthInterval < 100*time.Millisecond || c.AppHealthInterval > time.Minute:
+		return f.Reject("app-health-interval", c.AppHealthInterval.String(), intervalAllowed)
+	case c.Priority < election.LowestPriority || c.Priority > 0:
+		return f.Reject("priority", strconv.Itoa(c.Priority), priorityAllowed)
+	case c.DrainTimeout < 0 || c.DrainTimeout > 24*time.Hour:
+		return f.Reject("drain-timeout", c.DrainTimeout.String(), drainAllowed)
+	}
+	return nil
+}
+
+func (c *Config) checkFencing(f *settings.Flags) error {
+	if c.Fencing == FencingKubernetes && c.Identity.PodNamespace == "" {
+		return f.Require("pod-namespace")
+	}
+	return nil
+}
