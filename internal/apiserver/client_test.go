@@ -92,8 +92,11 @@ func TestRefusalIsRead(t *testing.T) {
 // If the network was cut, the next request must not wait on the old connection.
 func TestCancelledRequestDoesNotKeepItsConnection(t *testing.T) {
 	remotes := make(chan string, 2)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	url, ca := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if remotes <- r.RemoteAddr; len(remotes) == 1 {
+			cancel() // a timer could end the request before it arrives, and the next one would wait here
 			<-r.Context().Done()
 		}
 	})
@@ -101,9 +104,7 @@ func TestCancelledRequestDoesNotKeepItsConnection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if err := c.Do(ctx, get, nil); !errors.Is(err, context.DeadlineExceeded) {
+	if err := c.Do(ctx, get, nil); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
 	if err := c.Do(t.Context(), get, nil); err != nil {
