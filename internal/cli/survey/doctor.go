@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
@@ -57,7 +58,7 @@ type Health struct {
 }
 
 func (h *Health) add(name string, v Verdict, found, advice string) {
-	h.Checks = append(h.Checks, Check{Name: name, Verdict: v, Found: found, Advice: advice})
+	h.Checks = append(h.Checks, Check{Name: name, Verdict: v, Found: plaintext.Reply(found), Advice: advice})
 	h.Verdict = worse(h.Verdict, v)
 }
 
@@ -120,8 +121,9 @@ func (e *examination) run(ctx context.Context) {
 	}
 	e.health.runID = first.ServerID
 	base := e.latency(ctx, first)
-	e.eligibility()
-	e.info(ctx)
+	info, err := e.readInfo(ctx)
+	e.eligibility(info)
+	e.describe(info, err)
 	e.quarantine(first)
 	e.permissions(ctx)
 	e.clock(ctx, base)
@@ -136,7 +138,7 @@ func (e *examination) probe(ctx context.Context) (reply, error) {
 
 // advice returns advice about an error. It is empty if the error contains its own advice.
 func advice(err error) string {
-	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Hint == "" {
+	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Hint == "" && node.Kind != redlock.KindUnfit {
 		return "check the address, the server's log and the network"
 	}
 	return ""
@@ -174,7 +176,8 @@ func median(d []time.Duration) time.Duration {
 	return sorted[len(sorted)/2]
 }
 
-func (e *examination) eligibility() {
+func (e *examination) eligibility(info map[string]string) {
+	replicas := cmp.Or(info["connected_slaves"], "0")
 	switch reason, known := e.node.Fitness(); {
 	case reason != "":
 		e.health.add("independent", Unfit, reason, "use independent servers that keep every key while they run: "+
@@ -182,6 +185,11 @@ func (e *examination) eligibility() {
 	case !known:
 		e.health.add("independent", Warning, "the user may not run INFO, so the role of the server is unknown",
 			"allow the user to run INFO (+info)")
+	case info == nil:
+		e.health.add("independent", Warning, "the server has not said whether it has replicas", "run doctor again")
+	case replicas != "0":
+		e.health.add("independent", Warning, "is a primary with replicas: "+replicas,
+			"remove the replicas, or make sure that nothing promotes them: a promoted replica may lack votes")
 	default:
 		e.health.add("independent", Fit, "an independent server that evicts no keys", "")
 	}

@@ -10,20 +10,26 @@ import (
 // oldestMajor is the oldest major version of Redis that the tests use.
 const oldestMajor = 7
 
-// info adds checks that do not decide whether the node is eligible.
-func (e *examination) info(ctx context.Context) {
+// readInfo returns the fields of INFO.
+func (e *examination) readInfo(ctx context.Context) (map[string]string, error) {
 	client, err := connect(ctx, e.cfg)
 	if err != nil {
-		e.health.add("version", Warning, err.Error(), "")
-		return
+		return nil, err
 	}
 	defer client.Close()
 	text, err := client.Info(ctx).Result()
 	if err != nil {
+		return nil, err
+	}
+	return parseInfo(text), nil
+}
+
+// describe adds checks that do not decide whether the node is eligible, from the result of readInfo.
+func (e *examination) describe(fields map[string]string, err error) {
+	if err != nil {
 		e.health.add("version", Warning, fmt.Sprintf("unknown: %v", err), "allow the user to run INFO (+info)")
 		return
 	}
-	fields := parseInfo(text)
 	e.version(fields)
 	e.persistence(fields)
 }

@@ -2,14 +2,12 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
-
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
@@ -61,7 +59,7 @@ type Vote struct {
 
 // Lock reads the state of one lock from all nodes. It changes nothing.
 func (n *Nodes) Lock(ctx context.Context, names Names, lock string) Lock {
-	l := Lock{Lock: lock, Nodes: make([]Vote, len(n.nodes))}
+	l := Lock{Lock: plaintext.Escape(lock), Nodes: make([]Vote, len(n.nodes))}
 	n.each(func(i int, node *redisnode.Node) {
 		l.Nodes[i] = vote(ctx, node, names.keys(lock))
 	})
@@ -89,7 +87,7 @@ func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys) Vote {
 
 func ownerName(owner string) string {
 	if info, ok := redlock.ParseToken(owner); ok {
-		return info.Identity
+		return plaintext.Escape(info.Identity)
 	}
 	return "another Redlock client"
 }
@@ -151,10 +149,10 @@ const scanBatch = 1000
 func (n *Nodes) Locks(ctx context.Context, names Names) ([]string, error) {
 	found := map[string]bool{}
 	var failed error
-	for _, cfg := range n.configs {
+	for i, cfg := range n.configs {
 		keys, err := scan(ctx, cfg, names.KeyPrefix)
 		if err != nil {
-			failed = fmt.Errorf("list the locks at node %s: %w", cfg.Name, err)
+			failed = scanError(ctx, n.nodes[i], names, err)
 			continue
 		}
 		for _, key := range keys {
@@ -172,6 +170,18 @@ func (n *Nodes) Locks(ctx context.Context, names Names) ([]string, error) {
 	}
 	slices.Sort(locks)
 	return locks, nil
+}
+
+// scanError explains why a node has not listed its keys. If the node refuses candidates too, the
+// error of a probe names the cause.
+func scanError(ctx context.Context, node *redisnode.Node, names Names, err error) error {
+	if _, err := ask(ctx, node, redlock.Request{Op: redlock.OpProbe, Keys: names.keys("podlease-status")}); err != nil {
+		if failed, ok := errors.AsType[*redlock.NodeError](err); !ok || failed.Kind != redlock.KindPermission {
+			return fmt.Errorf("list the locks: %w", err)
+		}
+	}
+	return fmt.Errorf("list the locks at node %s: %s: name the locks, or give the user the permission +scan",
+		node.Name(), plaintext.Reply(err.Error()))
 }
 
 func scan(ctx context.Context, cfg redisnode.Config, prefix string) ([]string, error) {
@@ -192,36 +202,3 @@ func scan(ctx context.Context, cfg redisnode.Config, prefix string) ([]string, e
 func literal(text string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`).Replace(text)
 }
-
-// clientTimeout bounds one command of a client that connect returns.
-const clientTimeout = 2 * time.Second
-
-// connect returns a client for commands that candidates do not use, such as SCAN and INFO.
-func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
-	address, err := redisnode.ParseAddress(cfg.Address)
-	if err != nil {
-		return nil, err
-	}
-	redis.SetLogger(discard{}) // the client also returns its errors
-	options := &redis.Options{
-		Network: address.Network, Addr: address.Endpoint, DB: address.DB, MaxRetries: -1, DisableIdentity: true,
-		DialTimeout: clientTimeout, DialerRetries: 1, ReadTimeout: clientTimeout, WriteTimeout: clientTimeout,
-		ContextTimeoutEnabled:    true,
-		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-	}
-	if options.Username, options.Password, err = cfg.Credentials(ctx); err != nil {
-		return nil, err
-	}
-	if address.TLS {
-		if options.TLSConfig, err = cfg.TLS(); err != nil {
-			return nil, err
-		}
-	}
-	return redis.NewClient(options), nil
-}
-
-// discard is a logger for go-redis that writes nothing.
-type discard struct{}
-
-// Printf implements the logger of go-redis.
-func (discard) Printf(context.Context, string, ...any) {}

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/podlease/podlease/internal/plaintext"
 )
 
 // Address says how to reach a node.
@@ -20,17 +23,19 @@ type Address struct {
 const allowedAddresses = "host:port, redis://[user@]host:port[/db], rediss://[user@]host:port[/db] or unix:///path"
 
 // ParseAddress reads host:port, redis://[user@]host:port[/db], rediss://… or
-// unix:///path. It refuses passwords, because logs and metrics show addresses.
+// unix:///path. valkey:// and valkeys:// mean the same as redis:// and rediss://. It ignores a byte
+// order mark and white space around the address. It refuses passwords, because logs and metrics
+// show addresses. The error is an [*AddressError].
 func ParseAddress(s string) (Address, error) {
-	scheme, _, isURL := strings.Cut(s, "://")
-	if !isURL {
-		return hostPort(s, s)
+	s = plaintext.Clean(s)
+	shown := plaintext.Redact(s)
+	if !strings.Contains(s, "://") {
+		return hostPort(s, shown)
 	}
 	u, err := url.Parse(s)
 	if err != nil {
-		return Address{}, badAddress(scheme+"://…", "not a URL")
+		return Address{}, badAddress(shown, "not a URL")
 	}
-	shown := u.Redacted()
 	if _, has := u.User.Password(); has {
 		return Address{}, badAddress(shown, "it contains a password: remove it and give the password in a file")
 	}
@@ -38,7 +43,7 @@ func ParseAddress(s string) (Address, error) {
 		return Address{}, badAddress(shown, "URL parameters are not allowed")
 	}
 	switch u.Scheme {
-	case "redis", "rediss":
+	case "redis", "rediss", "valkey", "valkeys":
 		return tcpURL(u, shown)
 	case "unix":
 		return unixURL(u, shown)
@@ -51,7 +56,7 @@ func tcpURL(u *url.URL, shown string) (Address, error) {
 	if err != nil {
 		return Address{}, err
 	}
-	a.TLS = u.Scheme == "rediss"
+	a.TLS = u.Scheme == "rediss" || u.Scheme == "valkeys"
 	a.User = u.User.Username()
 	if path := strings.TrimPrefix(u.Path, "/"); path != "" {
 		a.DB, err = strconv.Atoi(path)
@@ -69,10 +74,19 @@ func unixURL(u *url.URL, shown string) (Address, error) {
 	return Address{Network: "unix", Endpoint: u.Path, User: u.User.Username()}, nil
 }
 
+// notInHost matches a character that neither a host name nor an IP address has.
+var notInHost = regexp.MustCompile(`[^\w.:%-]`)
+
 func hostPort(s, shown string) (Address, error) {
+	if strings.Contains(s, "=") {
+		return Address{}, badAddress(shown, "options of a connection string are not allowed")
+	}
 	host, port, err := net.SplitHostPort(s)
 	if err != nil || host == "" || strings.ContainsAny(host, "/@ \t") {
 		return Address{}, badAddress(shown, "host or port is missing")
+	}
+	if wrong := notInHost.FindString(host); wrong != "" {
+		return Address{}, badAddress(shown, fmt.Sprintf("the host contains the character %+q", wrong))
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
 		return Address{}, badAddress(shown, "the port must be a number from 1 to 65535")
@@ -80,9 +94,20 @@ func hostPort(s, shown string) (Address, error) {
 	return Address{Network: "tcp", Endpoint: s}, nil
 }
 
-func badAddress(shown, why string) error {
-	return fmt.Errorf("redis address %q: %s: use %s", shown, why, allowedAddresses)
+// AddressError says why [ParseAddress] refuses an address.
+type AddressError struct {
+	// Address is the address, without the parts that may contain a password.
+	Address string
+	// Reason says what is wrong, for people.
+	Reason string
 }
+
+// Error names the address, the reason and the allowed forms.
+func (e *AddressError) Error() string {
+	return fmt.Sprintf("redis address %q: %s: use %s", e.Address, e.Reason, allowedAddresses)
+}
+
+func badAddress(shown, why string) error { return &AddressError{Address: shown, Reason: why} }
 
 // String returns the address without the user.
 func (a Address) String() string {

@@ -1,8 +1,10 @@
 package redisnode
 
 import (
+	"cmp"
 	"strings"
 
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -15,7 +17,7 @@ type eligibility struct {
 
 // Fitness returns why the server may not count as an independent node, or an empty reason.
 // known is false before the server has answered INFO, and stays false if the user may not send
-// INFO: such a node counts.
+// INFO: such a node counts, unless HELLO shows a replica, a cluster member or a Sentinel.
 //
 // These servers are ineligible: a replica; a server promoted from a replica, because it may lack
 // keys of the old master; members of a cluster; Sentinels; multi-master sets; a server that may
@@ -29,18 +31,10 @@ func (n *Node) Fitness() (reason string, known bool) {
 // parseEligibility reads the sections server, replication and memory of INFO. Each may be empty.
 func parseEligibility(server, replication, memory string) eligibility {
 	e := eligibility{known: server != "" || replication != "" || memory != ""}
-	switch mode := infoField(server, "redis_mode"); mode {
-	case "cluster":
-		return e.ineligible("is a member of a Redis Cluster", "use an independent server with cluster-enabled no")
-	case "sentinel":
-		return e.ineligible("is a Sentinel", "give the address of an independent server")
-	}
-	switch role := infoField(replication, "role"); {
-	case role == "slave" || role == "replica":
-		master := infoField(replication, "master_host") + ":" + infoField(replication, "master_port")
-		return e.ineligible("is a replica of "+master, "locks may be lost in replication: use independent masters")
-	case role != "" && role != "master":
-		return e.ineligible("has the role "+role, "multi-master sets do not exclude each other: use independent masters")
+	mode := cmp.Or(infoField(server, "redis_mode"), infoField(server, "server_mode")) // Redis, Valkey
+	master := infoField(replication, "master_host") + ":" + infoField(replication, "master_port")
+	if e = e.withRole(mode, infoField(replication, "role"), master); e.reason != "" {
+		return e
 	}
 	if off := infoField(replication, "second_repl_offset"); off != "" && !strings.HasPrefix(off, "-") {
 		return e.ineligible("was promoted from a replica recently, or restarted from a data file with replication data",
@@ -55,8 +49,23 @@ func parseEligibility(server, replication, memory string) eligibility {
 	return e
 }
 
+// withRole adds the server's mode and its role in replication. Each may be empty.
+func (e eligibility) withRole(mode, role, master string) eligibility {
+	switch {
+	case mode == "cluster":
+		return e.ineligible("is a member of a Redis Cluster", "use an independent server with cluster-enabled no")
+	case mode == "sentinel":
+		return e.ineligible("is a Sentinel", "give the address of an independent server")
+	case role == "slave" || role == "replica":
+		return e.ineligible("is a replica of "+master, "locks may be lost in replication: use independent masters")
+	case role != "" && role != "master":
+		return e.ineligible("has the role "+role, "multi-master sets do not exclude each other: use independent masters")
+	}
+	return e
+}
+
 func (e eligibility) ineligible(reason, hint string) eligibility {
-	e.reason, e.hint = reason, hint
+	e.reason, e.hint = plaintext.Escape(reason), hint
 	return e
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -29,8 +30,15 @@ func (e deadlineError) Error() string { return string(e) }
 
 func (e deadlineError) Unwrap() error { return context.DeadlineExceeded }
 
+// shownError makes an error safe to show, although it may contain text from the server.
+type shownError struct{ error }
+
+func (e shownError) Error() string { return plaintext.Reply(e.error.Error()) }
+
+func (e shownError) Unwrap() error { return e.error }
+
 func (n *Node) nodeError(kind redlock.ErrorKind, hint string, err error) *redlock.NodeError {
-	return &redlock.NodeError{Node: n.Name(), Kind: kind, Hint: hint, Err: err}
+	return &redlock.NodeError{Node: n.Name(), Kind: kind, Hint: hint, Err: shownError{err}}
 }
 
 // unreachableError is the answer to a request for which there is no connection.
@@ -91,6 +99,12 @@ var replyDiagnoses = map[string]diagnosis{
 
 // classify returns the kind of an error, and what a person can do about it.
 func (n *Node) classify(err error) (redlock.ErrorKind, string) {
+	if _, ok := errors.AsType[*databaseError](err); ok {
+		return redlock.KindUnfit, ""
+	}
+	if login, ok := errors.AsType[*loginError](err); ok {
+		return login.classify()
+	}
 	if script, ok := errors.AsType[*scriptError](err); ok {
 		return diagnoseReply(script.msg)
 	}

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
-	"github.com/podlease/podlease/pkg/redlock"
 )
 
 // maxInFlight bounds the bytes that are sent but not answered, apart from the last message. A
@@ -159,18 +157,4 @@ func (s *session) takeResends() []message {
 		repeated[i].withSource = true
 	}
 	return repeated
-}
-
-// breaksConnection reports whether the connection is useless after err. That includes a refused
-// login, because the next connection reads the credentials again.
-func breaksConnection(err error) bool {
-	if err == nil {
-		return false
-	}
-	reply, ok := errors.AsType[redis.Error](err)
-	if !ok {
-		return true
-	}
-	kind, _ := diagnoseReply(reply.Error())
-	return kind == redlock.KindAuth
 }

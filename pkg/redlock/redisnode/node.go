@@ -52,7 +52,8 @@ type Config struct {
 	Username string
 	// Credentials returns user and password. Each new connection calls it, and so uses a
 	// rotated password. It must return when its context ends. An empty user means Username.
-	// Nil means no password.
+	// Nil means no password. If the server refuses the login, the node also tries it without
+	// byte order marks, and without white space around user and password.
 	Credentials func(ctx context.Context) (user, password string, err error)
 	// TLS returns the settings for a rediss:// address. Each new connection calls it. Nil
 	// means the certificates that the system trusts. An empty ServerName means the host of
@@ -83,6 +84,8 @@ type Node struct {
 	wake        chan struct{}
 	lost        chan lostSession
 	stopped     chan struct{}
+
+	cleanCredentials atomic.Bool // see credentials
 
 	// Only the goroutine that reads the replies uses these.
 	loggedRefusal   redlock.ErrorKind // the last refusal in the log

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -151,7 +152,7 @@ func (n *Node) logNoPublish(reason string) {
 	n.loggedNoPublish = true
 	_, hint := diagnoseReply(reason)
 	n.cfg.Log.Info("server forbids release notices, so hand-overs are slow",
-		"node", n.Name(), "reason", reason, "hint", hint)
+		"node", n.Name(), "reason", plaintext.Reply(reason), "hint", hint)
 }
 
 // logRefusal logs once why the node answers but does not vote. It returns an error if a new

@@ -5,9 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -24,6 +22,9 @@ type connection struct {
 	recorder   *recorder
 	client     *redis.Client
 	unresolved error // see dialServer
+
+	loggedIn atomic.Bool // the handshake of go-redis has succeeded
+	padded   atomic.Bool // the credentials have a second form, see Node.credentials
 }
 
 func (l *connection) close() {
@@ -80,8 +81,9 @@ func (n *Node) dial(ctx context.Context) (*connection, error) {
 		_ = conn.Close()
 		return nil, err
 	}
-	rec := &recorder{Conn: stream}
-	return &connection{raw: conn, stream: stream, recorder: rec, client: n.client(rec), unresolved: unresolved}, nil
+	l := &connection{raw: conn, stream: stream, recorder: &recorder{Conn: stream}, unresolved: unresolved}
+	l.client = n.client(l)
+	return l, nil
 }
 
 func (n *Node) secure(ctx context.Context, raw net.Conn) (net.Conn, error) {
@@ -135,8 +137,9 @@ func (n *Node) acceptsPlainText() bool {
 }
 
 // client wraps a connection. It uses RESP2 because every server supports it, and because go-redis
-// then skips the search for push messages at each command.
-func (n *Node) client(conn net.Conn) *redis.Client {
+// then skips the search for push messages at each command. The client selects no database:
+// initialize does that, and channels belong to no database.
+func (n *Node) client(l *connection) *redis.Client {
 	var used atomic.Bool
 	return redis.NewClient(&redis.Options{
 		Network: n.addr.Network,
@@ -145,40 +148,29 @@ func (n *Node) client(conn net.Conn) *redis.Client {
 			if used.Swap(true) {
 				return nil, errNoRedial
 			}
-			return conn, nil
+			return l.recorder, nil
 		},
-		CredentialsProviderContext: n.credentials,
-		DB:                         n.addr.DB,
-		Protocol:                   2,
-		DisableIdentity:            true,
-		MaintNotificationsConfig:   &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		ContextTimeoutEnabled:      true,
-		MaxRetries:                 -1,
-		DialerRetries:              1,
-		DialTimeout:                n.cfg.DialTimeout,
-		ReadTimeout:                max(n.cfg.DialTimeout, n.cfg.NodeTimeout),
-		WriteTimeout:               max(n.cfg.DialTimeout, n.cfg.NodeTimeout),
-		PoolSize:                   1,
-		PipelinePoolSize:           -1,
-		ConnMaxIdleTime:            -1,
-		ConnMaxLifetime:            -1,
-		ReadBufferSize:             4096,
-		WriteBufferSize:            4096,
+		CredentialsProviderContext: func(ctx context.Context) (string, string, error) { return n.credentials(ctx, l) },
+		OnConnect: func(context.Context, *redis.Conn) error {
+			l.loggedIn.Store(true)
+			return nil
+		},
+		Protocol:                 2,
+		DisableIdentity:          true,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		ContextTimeoutEnabled:    true,
+		MaxRetries:               -1,
+		DialerRetries:            1,
+		DialTimeout:              n.cfg.DialTimeout,
+		ReadTimeout:              max(n.cfg.DialTimeout, n.cfg.NodeTimeout),
+		WriteTimeout:             max(n.cfg.DialTimeout, n.cfg.NodeTimeout),
+		PoolSize:                 1,
+		PipelinePoolSize:         -1,
+		ConnMaxIdleTime:          -1,
+		ConnMaxLifetime:          -1,
+		ReadBufferSize:           4096,
+		WriteBufferSize:          4096,
 	})
-}
-
-func (n *Node) credentials(ctx context.Context) (user, password string, err error) {
-	if n.cfg.Credentials == nil {
-		return n.cfg.Username, "", nil
-	}
-	user, password, err = n.cfg.Credentials(ctx)
-	if err != nil {
-		return "", "", &credentialsError{err}
-	}
-	if user == "" {
-		user = n.cfg.Username
-	}
-	return user, password, nil
 }
 
 // session is the connection for commands, after its handshake.
@@ -209,8 +201,8 @@ type session struct {
 	buffer       []byte
 }
 
-// connect makes a session within DialTimeout. It returns an error as soon as the node is closed.
-func (n *Node) connect() (*session, error) {
+// newSession makes a session within DialTimeout. It returns an error as soon as the node is closed.
+func (n *Node) newSession() (*session, error) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.DialTimeout)
 	defer cancel()
 	l, err := n.dial(ctx)
@@ -245,83 +237,4 @@ func (s *session) close() {
 	s.stopAutoClose()
 	_ = s.conn.Close()
 	s.connection.close()
-}
-
-// initialize loads the script and reads INFO, in one round trip after go-redis's own handshake.
-// It tolerates commands that the user may not run. It returns an error if the server cannot
-// serve requests now.
-func (n *Node) initialize(ctx context.Context, s *session) error {
-	pipe := s.conn.Pipeline()
-	if n.cfg.ClientName != "" {
-		pipe.ClientSetName(ctx, n.cfg.ClientName)
-	}
-	load := pipe.ScriptLoad(ctx, lockSource)
-	info := requestInfo(ctx, pipe)
-	if _, err := pipe.Exec(ctx); breaksConnection(err) {
-		return err
-	}
-	if err := load.Err(); err != nil && !scriptLoadOptional(err) {
-		return err
-	}
-	s.eligibility, s.infoAllowed = info.parse()
-	return s.loadServerScripts(ctx, info.server.Val())
-}
-
-// loadServerScripts loads the scripts for this server process, and then reads the run_id again:
-// behind a proxy, another server may have received them.
-func (s *session) loadServerScripts(ctx context.Context, server string) error {
-	serverID := infoField(server, "run_id")
-	if !alphanumeric(serverID) {
-		return nil
-	}
-	pipe := s.conn.Pipeline()
-	lock := pipe.ScriptLoad(ctx, forServer(lockTemplate, serverID))
-	claim := pipe.ScriptLoad(ctx, forServer(claimTemplate, serverID))
-	after := pipe.Info(ctx, "server")
-	if _, err := pipe.Exec(ctx); breaksConnection(err) {
-		return err
-	}
-	if lock.Err() == nil && infoField(after.Val(), "run_id") == serverID {
-		s.scriptHash, s.serverID = lock.Val(), serverID
-		if claim.Err() == nil && supportsSetGet(infoField(server, "redis_version")) {
-			s.claimHash = claim.Val()
-		}
-	}
-	return nil
-}
-
-// supportsSetGet reports whether SET has the option GET, which came with Redis 6.2.
-func supportsSetGet(version string) bool {
-	var major, minor int
-	n, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
-	return err == nil && n == 2 && (major > 6 || major == 6 && minor >= 2)
-}
-
-// alphanumeric reports whether a run_id can safely be put into the source of a script.
-func alphanumeric(serverID string) bool {
-	return serverID != "" && !strings.ContainsFunc(serverID, func(r rune) bool {
-		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
-	})
-}
-
-// scriptLoadOptional reports whether EVAL may still work after SCRIPT LOAD returned err.
-func scriptLoadOptional(err error) bool {
-	return !notExecuted(err) || redis.IsPermissionError(err)
-}
-
-func isReply(err error) bool {
-	var reply redis.Error
-	return errors.As(err, &reply)
-}
-
-type infoSections struct{ server, replication, memory *redis.StringCmd }
-
-func requestInfo(ctx context.Context, pipe redis.Pipeliner) infoSections {
-	return infoSections{pipe.Info(ctx, "server"), pipe.Info(ctx, "replication"), pipe.Info(ctx, "memory")}
-}
-
-// parse returns the server's eligibility, and whether INFO shows its run_id.
-func (q infoSections) parse() (eligibility, bool) {
-	server := q.server.Val()
-	return parseEligibility(server, q.replication.Val(), q.memory.Val()), infoField(server, "run_id") != ""
 }

@@ -167,7 +167,7 @@ func (n *Node) isForbidden(err error) bool {
 	}
 	n.logForbidden.Do(func() {
 		n.cfg.Log.Info("server forbids the subscription to release notices, so hand-overs are slow",
-			"node", n.Name(), "reason", err.Error(), "hint", hint)
+			"node", n.Name(), "reason", shownError{err}.Error(), "hint", hint)
 	})
 	return true
 }

@@ -9,6 +9,9 @@ import (
 func TestParseAddress(t *testing.T) {
 	for given, want := range map[string]Address{
 		"redis-0:6379":                 {Network: "tcp", Endpoint: "redis-0:6379"},
+		"\ufeff a:1\r\n":               {Network: "tcp", Endpoint: "a:1"},
+		"valkey://a:1":                 {Network: "tcp", Endpoint: "a:1"},
+		"valkeys://a:1":                {Network: "tcp", Endpoint: "a:1", TLS: true},
 		"[::1]:6379":                   {Network: "tcp", Endpoint: "[::1]:6379"},
 		"redis://redis-0:6379":         {Network: "tcp", Endpoint: "redis-0:6379"},
 		"redis://lease@redis-0:1/2":    {Network: "tcp", Endpoint: "redis-0:1", User: "lease", DB: 2},
@@ -41,6 +44,10 @@ func TestParseAddressErrors(t *testing.T) {
 		"redis://u:sec%ret@redis-0:1": "not a URL",
 		"http://redis-0:6379":         `unknown scheme "http"`,
 		"unix://run/redis.sock":       "absolute path",
+		"a:1,password=secret":         "options of a connection string",
+		"redis://a:1?password=secret": "URL parameters",
+		"u:secret@a:1":                "host or port is missing",
+		"a\u200b:1":                   `the character "\u200b"`,
 		"unix://":                     "absolute path",
 	} {
 		_, err := ParseAddress(given)
@@ -83,6 +90,8 @@ func TestParseEligibility(t *testing.T) {
 	for name, c := range map[string]struct{ server, replication, memory, reason string }{
 		"eligible":         {server, primary, memory, ""},
 		"cluster":          {"redis_mode:cluster\r\n", primary, memory, "Redis Cluster"},
+		"Valkey cluster":   {"server_mode:cluster\r\n", primary, memory, "Redis Cluster"},
+		"Valkey sentinel":  {"server_mode:sentinel\r\n", "", "", "Sentinel"},
 		"sentinel":         {"redis_mode:sentinel\r\n", "", "", "Sentinel"},
 		"replica":          {server, "role:slave\r\nmaster_host:a\r\nmaster_port:1\r\n", memory, "replica of a:1"},
 		"multi-master":     {server, "role:active-replica\r\n", memory, "role active-replica"},

@@ -130,7 +130,7 @@ func (w *worker) lost(l lostSession) {
 	}
 	w.session, w.lastErr = nil, l.reason
 	w.recheck.Stop()
-	w.n.cfg.Log.V(1).Info("connection to node lost", "node", w.n.Name(), "reason", l.reason.Error())
+	w.n.cfg.Log.V(1).Info("connection to node lost", "node", w.n.Name(), "reason", shownError{l.reason}.Error())
 	if w.tries == 0 {
 		w.connect()
 		return
@@ -146,7 +146,7 @@ func (w *worker) logUnreachable(err error) {
 		return
 	}
 	w.loggedKind = kind
-	w.n.cfg.Log.Info("node is unreachable", "node", w.n.Name(), "reason", err.Error(), "hint", hint)
+	w.n.cfg.Log.Info("node is unreachable", "node", w.n.Name(), "reason", shownError{err}.Error(), "hint", hint)
 }
 
 // backoff returns how long to wait after that many failed attempts.
@@ -222,15 +222,18 @@ func (w *worker) noConnectionError() *redlock.NodeError {
 	return w.n.deadlineError("there was no connection before the deadline")
 }
 
-// recheckEligibility reads INFO again.
+// recheckEligibility reads INFO again. Without an answer, the last result stays.
 func (w *worker) recheckEligibility() {
 	sections := []string{"server", "replication", "memory"}
 	replies, complete := make([]string, 0, len(sections)), true
 	collect := func(v any, err error) {
 		text, _ := v.(string)
-		replies, complete = append(replies, text), complete && !breaksConnection(err)
-		if len(replies) == len(sections) && complete {
-			w.n.setEligibility(parseEligibility(replies[0], replies[1], replies[2]))
+		replies, complete = append(replies, text), complete && (err == nil || unavailable(err))
+		if len(replies) < len(sections) || !complete {
+			return
+		}
+		if e := parseEligibility(replies[0], replies[1], replies[2]); e.known {
+			w.n.setEligibility(e)
 		}
 	}
 	w.n.mu.Lock()

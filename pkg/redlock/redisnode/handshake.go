@@ -1,0 +1,141 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/podlease/podlease/pkg/redlock"
+)
+
+// initialize logs in, selects the database, loads the script and reads INFO. The login and SELECT
+// must succeed. The other commands may be unavailable:
+//
+//   - CLIENT SETNAME only helps people.
+//   - Without SCRIPT LOAD, a request carries the source of the script.
+//   - Without INFO, HELLO shows the server's mode and role, and rule 2 covers its restarts.
+func (n *Node) initialize(ctx context.Context, s *session) error {
+	pipe := s.conn.Pipeline()
+	var selected *redis.StatusCmd
+	if n.addr.DB != 0 {
+		selected = pipe.Select(ctx, n.addr.DB)
+	}
+	if n.cfg.ClientName != "" {
+		pipe.ClientSetName(ctx, n.cfg.ClientName)
+	}
+	pipe.ScriptLoad(ctx, lockSource)
+	server, replication, memory := pipe.Info(ctx, "server"), pipe.Info(ctx, "replication"), pipe.Info(ctx, "memory")
+	if err := s.exchange(ctx, pipe); err != nil {
+		return err
+	}
+	if selected != nil && selected.Err() != nil {
+		return &databaseError{n.addr.DB, selected.Err()}
+	}
+	s.eligibility = parseEligibility(server.Val(), replication.Val(), memory.Val())
+	if !s.eligibility.known {
+		return s.readHello(ctx)
+	}
+	s.infoAllowed = infoField(server.Val(), "run_id") != ""
+	return s.loadServerScripts(ctx, server.Val())
+}
+
+// exchange sends commands of the handshake. It tolerates only that a command is unavailable.
+func (s *session) exchange(ctx context.Context, pipe redis.Pipeliner) error {
+	commands, err := pipe.Exec(ctx)
+	switch {
+	case err != nil && !isReply(err):
+		return err
+	case err != nil && !s.loggedIn.Load(): // go-redis has sent none of the commands
+		return &loginError{err, s.padded.Load()}
+	}
+	for _, command := range commands {
+		if err := command.Err(); err != nil && !unavailable(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// unavailable reports whether the server does not offer a command to this user. Other errors, such
+// as BUSY, pass: the node must ask again, and not go on without the answer.
+func unavailable(err error) bool {
+	if !isReply(err) {
+		return false
+	}
+	kind, _ := diagnoseReply(err.Error())
+	return kind == redlock.KindPermission || kind == redlock.KindOther
+}
+
+func isReply(err error) bool {
+	var reply redis.Error
+	return errors.As(err, &reply)
+}
+
+// databaseError means that the server refuses SELECT. The connection is still in database 0, where
+// a lock excludes no candidate that uses the configured database.
+type databaseError struct {
+	db    int
+	reply error
+}
+
+// Error includes the advice, because the status of an ineligible node has no hint.
+func (e *databaseError) Error() string {
+	return fmt.Sprintf("the server refuses database %[1]d (%[2]s): remove /%[1]d from the address in all candidates; "+
+		"do not grant +select or add databases while candidates of an older podlease run, "+
+		"because they use database 0 after this refusal", e.db, shownError{e.reply})
+}
+
+func (e *databaseError) Unwrap() error { return e.reply }
+
+// readHello checks the mode and the role of a server that refuses INFO. No ACL forbids HELLO.
+func (s *session) readHello(ctx context.Context) error {
+	pipe := s.conn.Pipeline()
+	hello := pipe.Hello(ctx, 2, "", "", "")
+	if err := s.exchange(ctx, pipe); err != nil {
+		return err
+	}
+	mode, _ := hello.Val()["mode"].(string)
+	role, _ := hello.Val()["role"].(string)
+	s.eligibility = s.eligibility.withRole(mode, role, "another server")
+	return nil
+}
+
+// loadServerScripts loads the scripts for this server process, and then reads the run_id again:
+// behind a proxy, another server may have received them.
+func (s *session) loadServerScripts(ctx context.Context, server string) error {
+	serverID := infoField(server, "run_id")
+	if !alphanumeric(serverID) {
+		return nil
+	}
+	pipe := s.conn.Pipeline()
+	lock := pipe.ScriptLoad(ctx, forServer(lockTemplate, serverID))
+	claim := pipe.ScriptLoad(ctx, forServer(claimTemplate, serverID))
+	after := pipe.Info(ctx, "server")
+	if err := s.exchange(ctx, pipe); err != nil {
+		return err
+	}
+	if lock.Err() == nil && infoField(after.Val(), "run_id") == serverID {
+		s.scriptHash, s.serverID = lock.Val(), serverID
+		if claim.Err() == nil && supportsSetGet(infoField(server, "redis_version")) {
+			s.claimHash = claim.Val()
+		}
+	}
+	return nil
+}
+
+// supportsSetGet reports whether SET has the option GET, which came with Redis 6.2.
+func supportsSetGet(version string) bool {
+	var major, minor int
+	n, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
+	return err == nil && n == 2 && (major > 6 || major == 6 && minor >= 2)
+}
+
+// alphanumeric reports whether a run_id can safely be put into the source of a script.
+func alphanumeric(serverID string) bool {
+	return serverID != "" && !strings.ContainsFunc(serverID, func(r rune) bool {
+		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+	})
+}
