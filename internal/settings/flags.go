@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/podlease/podlease/internal/plaintext"
 )
 
 // EnvPrefix begins the names of the environment variables.
@@ -76,7 +78,8 @@ func (f *Flags) String(p *string, def string, flag Flag) {
 
 // Duration adds a flag with a duration value.
 func (f *Flags) Duration(p *time.Duration, def time.Duration, flag Flag) {
-	f.set.DurationVar(p, flag.Name, def, flag.Usage)
+	*p = def
+	f.set.Var((*duration)(p), flag.Name, flag.Usage)
 	f.describe(flag)
 }
 
@@ -90,12 +93,14 @@ func (f *Flags) Int(p *int, def int, flag Flag) {
 func (f *Flags) Bool(p *bool, def bool, flag Flag) {
 	flag.Allowed = "true or false"
 	f.set.BoolVarP(p, flag.Name, flag.Short, def, flag.Usage)
+	f.watch(flag.Name, strayTruth(flag.Name))
 	f.describe(flag)
 }
 
-// List adds a flag with several values. They are separated by commas, or the flag is repeated.
-func (f *Flags) List(p *[]string, flag Flag) {
-	f.set.Var(&list{values: p}, flag.Name, flag.Usage)
+// Addresses adds a flag that may be repeated. Each value is a list of addresses.
+func (f *Flags) Addresses(p *[]string, flag Flag) {
+	f.set.Var(&list{texts{values: p}}, flag.Name, flag.Usage)
+	f.watch(flag.Name, strayAddress)
 	f.describe(flag)
 }
 
@@ -175,13 +180,17 @@ func (f *Flags) Parse(args, env []string) error {
 	case f.args != nil:
 		*f.args = f.set.Args()
 	case f.set.NArg() > 0:
-		return &Error{Text: fmt.Sprintf("unexpected argument %q: use flags only, see --help", f.set.Arg(0))}
+		return f.UnexpectedArgument(f.set.Arg(0))
 	}
 	return f.ReadEnv(env)
 }
 
-// ReadEnv sets the flags that were not given from env (NAME=value).
+// ReadEnv sets the flags that were not given from env (NAME=value). It first refuses an argument
+// that was meant as the value of a flag.
 func (f *Flags) ReadEnv(env []string) error {
+	if err := f.checkArguments(); err != nil {
+		return err
+	}
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
 		f.env[name] = value
@@ -231,5 +240,5 @@ func unknownFlag(err *pflag.NotExistError) error {
 	if short := err.GetSpecifiedShortnames(); short != "" {
 		name = "-" + short
 	}
-	return &Error{Text: fmt.Sprintf("unknown flag %q: --help lists all flags", name)}
+	return &Error{Text: fmt.Sprintf("unknown flag %q: --help lists all flags", plaintext.Redact(name))}
 }

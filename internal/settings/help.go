@@ -13,7 +13,7 @@ func (f *Flags) WriteHelp(w io.Writer) {
 		if flag.Hidden || !f.describes(flag) {
 			return
 		}
-		fmt.Fprintf(w, "  %s--%s %s\n        %s\n", shorthand(flag), flag.Name, valueType(flag), flag.Usage)
+		fmt.Fprintf(w, "  %s--%s%s\n        %s\n", shorthand(flag), flag.Name, valueType(flag), flag.Usage)
 		if allowed := f.allowed[flag.Name]; allowed != "" && flag.Value.Type() != "bool" {
 			fmt.Fprintf(w, "        allowed: %s\n", allowed)
 		}
@@ -35,9 +35,9 @@ func shorthand(flag *pflag.Flag) string {
 
 func valueType(flag *pflag.Flag) string {
 	if flag.Value.Type() == "bool" {
-		return "[true|false]"
+		return "[=true|false]"
 	}
-	return flag.Value.Type()
+	return " " + flag.Value.Type()
 }
 
 func shownDefault(flag *pflag.Flag) string {

@@ -13,7 +13,7 @@ type Run struct {
 }
 
 const (
-	keepForAllowed = "a duration from 1s to 8760h, such as 24h"
+	keepForAllowed = "a duration from 1s to 8760h, such as 24h or 7d"
 	maxKeepFor     = 365 * 24 * time.Hour
 )
 

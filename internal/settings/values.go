@@ -4,26 +4,27 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/podlease/podlease/internal/plaintext"
 )
 
-// list is the value of a flag with several values, separated by commas or repeated.
-type list struct {
-	values *[]string
-	given  bool
+// duration is the value of a flag with a duration, which may have days.
+type duration time.Duration
+
+func (d *duration) Set(s string) error {
+	parsed, err := plaintext.ParseDuration(s)
+	*d = duration(parsed)
+	return err
 }
 
-func (l *list) Set(s string) error {
-	if !l.given {
-		*l.values, l.given = nil, true
-	}
-	for part := range strings.SplitSeq(s, ",") {
-		*l.values = append(*l.values, strings.TrimSpace(part))
-	}
-	return nil
-}
+func (d *duration) String() string { return time.Duration(*d).String() }
+func (d *duration) Type() string   { return "duration" }
 
-func (l *list) String() string { return strings.Join(*l.values, ",") }
-func (l *list) Type() string   { return "list" }
+// list is the value of a flag whose texts are lists.
+type list struct{ texts }
+
+func (l *list) Type() string { return "list" }
 
 // texts is the value of a flag that may be repeated. Each value may contain commas.
 type texts struct{ values *[]string }

@@ -5,9 +5,8 @@ package nodes
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
@@ -19,6 +18,8 @@ type Settings struct {
 	Nodes []Node
 	// AllowUnfit also counts ineligible nodes.
 	AllowUnfit bool
+	// Ignored has those warnings of Complete that are about settings without effect.
+	Ignored []string
 
 	Credentials Credentials
 	TLS         TLS
@@ -26,25 +27,16 @@ type Settings struct {
 	addresses []string
 }
 
-// Node is one node of --redis.
-type Node struct {
-	redisnode.Address
-	// Name identifies the node in messages and metrics, and when lists of nodes are compared.
-	// It is the address in a normal form, without scheme and user, and with the number of the
-	// database unless that is 0.
-	Name string
-
-	givenAddress string
-}
-
 // AddFlags adds the flags for the nodes to f.
 func (r *Settings) AddFlags(f *settings.Flags) {
-	f.List(&r.addresses, settings.Flag{Name: "redis",
+	f.Addresses(&r.addresses, settings.Flag{Name: "redis",
 		Usage:   "the Redis nodes, separated by commas or repeated; use 1, 3 or 5",
 		Default: "none", Allowed: redisAllowed})
 	f.Bool(&r.AllowUnfit, false, settings.Flag{Name: "allow-unfit-nodes",
 		Usage: "also count ineligible nodes: replicas, promoted replicas, members of a Redis Cluster, " +
 			"and nodes that may evict the lock"})
+	shared := &files{pipes: map[string]string{}}
+	r.Credentials.files, r.TLS.files = shared, shared
 	r.Credentials.addFlags(f)
 	r.TLS.addFlags(f)
 }
@@ -75,24 +67,27 @@ func (r *Settings) Complete(f *settings.Flags) (warnings []string, err error) {
 	if len(r.addresses) == 0 {
 		return nil, f.Require("redis")
 	}
-	seen := map[string]bool{}
-	r.Nodes = nil
-	for _, given := range r.addresses {
-		node, err := parseNode(given)
-		if err != nil {
-			return nil, f.Reject("redis", redactAddress(given), redisAllowed)
+	if r.Nodes, err = ParseList(r.addresses); err != nil {
+		if wrong, ok := errors.AsType[*redisnode.AddressError](err); ok {
+			err = f.Reject("redis", wrong.Address, redisAllowed+" ("+wrong.Reason+")")
 		}
-		if seen[node.Name] {
-			return nil, f.Reject("redis", redactAddress(given),
-				"each node once: "+node.Name+" is listed twice, and has one vote")
-		}
-		seen[node.Name] = true
-		r.Nodes = append(r.Nodes, node)
-	}
-	if err := r.Credentials.check(f); err != nil {
 		return nil, err
 	}
-	return r.warnings(), r.TLS.check(f, r.Nodes)
+	r.Ignored = nil
+	for _, flag := range append(r.Credentials.flags(), r.TLS.flags()...) {
+		ignored, err := flag.complete(f, r.Nodes)
+		if err != nil {
+			return nil, err
+		}
+		r.Ignored = append(r.Ignored, ignored...)
+	}
+	for _, node := range r.Nodes {
+		if err := r.Credentials.check(f, node); err != nil {
+			return nil, err
+		}
+	}
+	r.Ignored = append(r.Ignored, r.Credentials.warnings(r.Nodes)...)
+	return append(r.warnings(), r.Ignored...), r.TLS.check(f, r.Nodes)
 }
 
 func (r *Settings) warnings() []string {
@@ -108,40 +103,12 @@ func (r *Settings) warnings() []string {
 	return nil
 }
 
-func parseNode(given string) (Node, error) {
-	address, err := redisnode.ParseAddress(given)
-	if err != nil {
-		return Node{}, err
-	}
-	name := strings.ToLower(address.Endpoint)
-	if address.Network == "unix" {
-		name = "unix://" + address.Endpoint
-	}
-	if address.DB != 0 {
-		name += "/" + strconv.Itoa(address.DB)
-	}
-	return Node{Address: address, Name: name, givenAddress: given}, nil
-}
-
-// redactAddress hides the part of an address that may contain a password.
-func redactAddress(address string) string {
-	at := strings.LastIndex(address, "@")
-	if at < 0 {
-		return address
-	}
-	start := strings.Index(address, "://")
-	if start < 0 {
-		return "…" + address[at:]
-	}
-	return address[:start+3] + "…" + address[at:]
-}
-
 // Configs returns the configuration of each node for redisnode.New.
 func (r *Settings) Configs(lease settings.Lease) []redisnode.Config {
 	configs := make([]redisnode.Config, 0, len(r.Nodes))
 	for _, node := range r.Nodes {
 		configs = append(configs, redisnode.Config{
-			Address:     node.givenAddress,
+			Address:     node.Text,
 			Name:        node.Name,
 			NodeTimeout: lease.NodeTimeout,
 			Credentials: func(context.Context) (user, password string, err error) { return r.Credentials.Read(node) },
