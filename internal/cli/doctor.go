@@ -11,6 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/cli/installation"
 	"github.com/podlease/podlease/internal/cli/survey"
 	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
@@ -45,7 +46,7 @@ const (
 )
 
 func (t *tool) doctorCommand() *cobra.Command {
-	var opt doctorOptions
+	opt := doctorOptions{nodeOptions: nodeOptions{stderr: t.Stderr}}
 	c := t.command(&cobra.Command{
 		Use: "doctor [flags]", Short: "find the problems of an installation, and show how to fix them",
 		Long: doctorAbout,
@@ -141,7 +142,7 @@ func writeChecks(w io.Writer, checks []survey.Check) {
 		verdictWidth, nameWidth = max(verdictWidth, len(c.Verdict)), max(nameWidth, len(c.Name))
 	}
 	for _, c := range checks {
-		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, c.Verdict, nameWidth, c.Name, c.Found)
+		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, c.Verdict, nameWidth, c.Name, plaintext.Escape(c.Found))
 		for _, more := range []string{c.Advice, c.Docs} {
 			if more != "" {
 				fmt.Fprintf(w, "      → %s\n", more)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/internal/settings"
 )
 
@@ -61,7 +62,7 @@ type statusOptions struct {
 }
 
 func (t *tool) statusCommand() *cobra.Command {
-	var opt statusOptions
+	opt := statusOptions{nodeOptions: nodeOptions{stderr: t.Stderr}}
 	c := t.command(&cobra.Command{
 		Use: "status [flags] [NAME]", Short: "show which Pod is active, and why the others are not",
 		Long: statusAbout, Args: cobra.ArbitraryArgs,
@@ -109,7 +110,7 @@ func (t *tool) status(ctx context.Context, flags *settings.Flags, opt *statusOpt
 			return err
 		}
 		if err != nil && ctx.Err() == nil {
-			fmt.Fprintf(t.Stderr, "podlease: %v\n", err)
+			fmt.Fprintf(t.Stderr, "podlease: %s\n", plaintext.Escape(err.Error()))
 		}
 		select {
 		case <-time.After(opt.interval):

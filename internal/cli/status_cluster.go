@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/plaintext"
 )
 
 // clusterReport has the state of the locks, from the sidecars and the Pods.
@@ -60,7 +61,7 @@ func holderOf(l cluster.Lock) string {
 	if l.Holder == "" {
 		return "no Pod is active"
 	}
-	text := "held by " + l.Holder
+	text := "held by " + plaintext.Escape(l.Holder)
 	if l.Since != nil {
 		text += fmt.Sprintf(" since %s (%s)",
 			l.Since.Local().Format("2006-01-02 15:04:05"), duration.HumanDuration(time.Since(*l.Since)))
@@ -85,7 +86,7 @@ func writeCandidates(w io.Writer, candidates []cluster.Role) error {
 		case c.Agrees:
 			agrees = "yes"
 		}
-		fmt.Fprintf(table, "  %s/%s\t%s\t%s\t%s\n", c.Namespace, c.Name, c.Role, agrees, reason)
+		fmt.Fprintf(table, "  %s/%s\t%s\t%s\t%s\n", c.Namespace, c.Name, c.Role, agrees, plaintext.Escape(reason))
 	}
 	return table.Flush()
 }
@@ -98,7 +99,8 @@ func writeRedisNodes(w io.Writer, nodes []cluster.NodeView) {
 			reached++
 			continue
 		}
-		fmt.Fprintf(w, "  Redis node %s answers %d of %d sidecars: %s\n", n.Node, n.Reached, n.Asked, n.Problem)
+		fmt.Fprintf(w, "  Redis node %s answers %d of %d sidecars: %s\n",
+			n.Node, n.Reached, n.Asked, plaintext.Escape(n.Problem))
 	}
 	if len(nodes) > 0 {
 		fmt.Fprintf(w, "  Redis nodes that answer all sidecars: %d of %d\n", reached, len(nodes))

@@ -20,8 +20,9 @@ const nodeTimeout = 2 * time.Second
 
 // nodeOptions select the Redis nodes and the names of the keys.
 type nodeOptions struct {
-	redis nodes.Settings
-	names survey.Names
+	redis  nodes.Settings
+	names  survey.Names
+	stderr io.Writer // for warnings
 }
 
 func (o *nodeOptions) addFlags(f *settings.Flags) {
@@ -38,6 +39,9 @@ func (o *nodeOptions) addFlags(f *settings.Flags) {
 func (o *nodeOptions) open(f *settings.Flags) (*survey.Nodes, error) {
 	if _, err := o.redis.Complete(f); err != nil {
 		return nil, err
+	}
+	for _, warning := range o.redis.Ignored {
+		fmt.Fprintf(o.stderr, "podlease: warning: %s\n", warning)
 	}
 	configs := o.redis.Configs(settings.Lease{NodeTimeout: nodeTimeout})
 	for i := range configs {
@@ -90,7 +94,7 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *survey.Nodes, loc
 	if len(locks) == 0 {
 		var err error
 		if locks, err = servers.Locks(ctx, o.names); err != nil {
-			return nil, fmt.Errorf("%w: name the locks, or give the user the permission +scan", err)
+			return nil, err
 		}
 	}
 	r := redisReport{Locks: []redisLock{}}

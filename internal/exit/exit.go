@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -48,7 +49,7 @@ func Report(err error, program string, stderr io.Writer) int {
 	if err == nil {
 		return OK
 	}
-	fmt.Fprintf(stderr, "%s: %s\n", program, strings.Join(strings.Fields(err.Error()), " "))
+	fmt.Fprintf(stderr, "%s: %s\n", program, plaintext.Escape(strings.Join(strings.Fields(err.Error()), " ")))
 	return codeOf(err)
 }
 

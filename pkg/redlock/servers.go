@@ -141,10 +141,10 @@ func (s *servers) conflict(token string) string {
 		return ""
 	case info.Nodes != s.info.Nodes:
 		return fmt.Sprintf("%s counts %d nodes and this candidate %d: give all candidates the same list",
-			info.Identity, info.Nodes, s.info.Nodes)
+			ownerName(token), info.Nodes, s.info.Nodes)
 	case s.opt.Quarantine > 0 && info.TTL > s.opt.Quarantine:
 		return fmt.Sprintf("%s uses a TTL of %v, longer than this candidate's quarantine of %v: "+
-			"raise the quarantine of all candidates first", info.Identity, info.TTL, s.opt.Quarantine)
+			"raise the quarantine of all candidates first", ownerName(token), info.TTL, s.opt.Quarantine)
 	}
 	return ""
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 )
@@ -98,7 +99,8 @@ func (o *Options) Complete(f *settings.Flags, arguments []string) (err error) {
 	case len(arguments) == 0 || arguments[0] == "":
 		return &settings.Error{Text: "exec: no command: " + wantCommand}
 	case f.Dash() != 0:
-		return &settings.Error{Text: fmt.Sprintf("exec: unexpected argument %q: %s", arguments[0], wantCommand)}
+		return &settings.Error{Text: fmt.Sprintf("exec: unexpected argument %q: %s",
+			plaintext.Redact(arguments[0]), wantCommand)}
 	}
 	o.command = arguments
 	if o.wait, err = parseWait(o.waitText); err != nil {
@@ -114,7 +116,7 @@ func parseWait(text string) (time.Duration, error) {
 	if text == waitForever {
 		return -1, nil
 	}
-	wait, err := time.ParseDuration(text)
+	wait, err := plaintext.ParseDuration(text)
 	if err == nil && wait < 0 {
 		err = fmt.Errorf("%s is negative", text)
 	}
