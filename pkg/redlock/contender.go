@@ -40,6 +40,11 @@ type View struct {
 	Obstacle Obstacle
 	// Reason says the same for people. It is empty if there is no obstacle.
 	Reason string
+
+	// Deprecated: Use Remaining.
+	HolderFor time.Duration
+	// Deprecated: Compare Obstacle with [Conflict].
+	Conflict bool
 }
 
 // Obstacle is a reason why a candidate cannot acquire the lease. The values do not change between
@@ -110,7 +115,7 @@ func (c *Contender) Probe() { c.step(event{kind: eventProbe}) }
 // View returns what the candidate knows of the lock.
 func (c *Contender) View() (v View) {
 	c.query(func(now time.Duration) { v = c.machine.view(now) })
-	return v
+	return v.withDeprecated()
 }
 
 // Nodes describes each node, in the configured order.

@@ -99,9 +99,10 @@ func (m *machine) whyNot(now time.Duration, reason string) error {
 	case NoObstacle:
 		why = withNodes(fmt.Errorf("%w: %s", ErrNoQuorum, reason), m.takeErrors())
 	default:
+		reason = why.Error()
 		why = fmt.Errorf("%w: %w", ErrNoQuorum, why)
 	}
-	return fmt.Errorf("lock %q: %w", m.lock, why)
+	return m.withQuorumError(fmt.Errorf("lock %q: %w", m.lock, why), m.attemptBegan, reason)
 }
 
 func (m *machine) takeErrors() []error {

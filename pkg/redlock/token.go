@@ -20,15 +20,35 @@ type TokenInfo struct {
 	Identity string
 	TTL      time.Duration
 	Nodes    int // number of nodes in the candidate's list
+	// ListHash identifies the candidate's list of nodes. Only the long form of a token has it.
+	//
+	// Deprecated: Compare Nodes.
+	ListHash string
 }
 
 // suffix is the part of a token that does not change between attempts. A token is
 // secret:version:ttl in ms:nodes:identity. The secret comes first, so that tokens
 // differ in their first bytes.
 func (i TokenInfo) suffix() string {
+	if hash, _ := cutListHash(i.Identity); hash != "" {
+		i.Identity = noListHash + ":" + i.Identity // only the long form keeps such an identity whole
+	}
 	return ":" + strings.Join([]string{
 		tokenVersion, strconv.FormatInt(i.TTL.Milliseconds(), 10), strconv.Itoa(i.Nodes), i.Identity,
 	}, ":")
+}
+
+// noListHash fills the place of the hash in the long form of a token.
+const noListHash = "00000000"
+
+// cutListHash splits the end of a token. Version 1 has two forms: the long one has eight hex digits
+// and a colon before the identity.
+func cutListHash(end string) (hash, identity string) {
+	hash, identity, ok := strings.Cut(end, ":")
+	if !ok || len(hash) != len(noListHash) || strings.Trim(hash, "0123456789abcdef") != "" {
+		return "", end
+	}
+	return hash, identity
 }
 
 // ParseToken parses the value of a lock's key. It returns false if another program wrote the value,
@@ -43,7 +63,8 @@ func ParseToken(value string) (TokenInfo, bool) {
 	if err1 != nil || err2 != nil || ttl <= 0 || n <= 0 {
 		return TokenInfo{}, false
 	}
-	return TokenInfo{Identity: f[4], TTL: time.Duration(ttl) * time.Millisecond, Nodes: n}, true
+	hash, identity := cutListHash(f[4])
+	return TokenInfo{Identity: identity, TTL: time.Duration(ttl) * time.Millisecond, Nodes: n, ListHash: hash}, true
 }
 
 // ownerName names, for people, the owner of a key with this value.
