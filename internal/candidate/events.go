@@ -24,6 +24,7 @@ const (
 	LeaseLost                        // the lease is lost; Event.Reason
 	Done                             // the effect Event.Job has ended; Event.Token, Event.Failed
 	Observed                         // the current Event.Workload, Event.Stopped and Event.OtherHolder
+	CommandSeen                      // Event.Lives has changed
 )
 
 // Event is one thing that happened. Only the fields that its kind names are set.
@@ -35,6 +36,7 @@ type Event struct {
 	Job         int
 	Failed      bool
 	OthersRun   bool // CommandEnded: another command of this candidate may still run
+	Lives       bool // a process of a command is known to live
 	Reason      string
 	Ran         bool   // ContendingEnded: the run of scheduled work has succeeded, so the candidate stops contending
 	Workload    Status // why the workload cannot act; zero if it can
@@ -110,6 +112,8 @@ func (m *Machine) record(e Event) {
 		m.become(Stopping, causeLost)
 	case Done:
 		m.onDone(e)
+	case CommandSeen:
+		m.commandLives = e.Lives
 	case Observed:
 		m.workloadObstacle, m.term.seenStopped = e.Workload, e.Stopped
 		if e.OtherHolder && m.phase == Standby {

@@ -30,6 +30,7 @@ type Machine struct {
 	lossReason       string        // why the last lease or attempt ended; empty once a candidate holds the lock
 	ran              string        // says where and when the scheduled run succeeded; empty before
 	activeAt         time.Duration // when the candidate last became active
+	commandLives     bool          // a process of a command is known to live
 	failures         int           // consecutive commands that failed soon after their start
 }
 
@@ -179,6 +180,9 @@ func (m *Machine) Idle() bool { return m.phase == Standby && m.contention == not
 // Draining reports whether the workload is about to be stopped.
 func (m *Machine) Draining() bool { return m.orders.draining }
 
+// CommandLives returns what the last CommandSeen has said.
+func (m *Machine) CommandLives() bool { return m.commandLives }
+
 // FencingToken returns the fencing token of the current term, or of the last one after its end. It
 // returns 0 if that term has none.
 func (m *Machine) FencingToken() uint64 { return m.term.fencingToken }
@@ -290,6 +294,8 @@ func (m *Machine) workloadEndsTerm() bool {
 // workload has reported that it stopped, and otherwise:
 //
 //	in general                  after the stop budget
+//	a command is known to live  not before it is gone; after a shutdown and the drain timeout, the
+//	                            lease expires
 //	shutdown, native sidecar    when a check finds that the workload stopped, or after the stop
 //	                            budget; at once if nothing checks the workload
 //	shutdown, checked workload  after the stop budget, and when a check finds that the workload
@@ -299,6 +305,8 @@ func (m *Machine) decideStopping() bool {
 	switch {
 	case m.term.reportedStopped:
 		done = true
+	case m.commandLives && !m.term.lost:
+		return m.orders.shutdown && m.now >= m.orders.shutdownBy && m.become(Closed, causeRunning)
 	case m.orders.shutdown && m.settings.NativeSidecar:
 		// The kubelet stops a native sidecar after the workload. But after a failed liveness probe,
 		// it restarts only the sidecar. The workload still runs then, so it gets its stop budget.
@@ -345,7 +353,7 @@ func (m *Machine) enter(why cause) {
 		m.activeAt, m.term.reportedStopped = m.now, false // the workload acts now, so an earlier report does not count
 	case Stopping:
 		if why == causeWorkload && m.workloadObstacle.State == StateNoCommand {
-			m.orders.rest = m.countRun(true) // podlease exec was killed, so it cannot report a failure
+			m.orders.rest = m.countRun(true) // podlease exec was killed or is frozen, so it cannot report a failure
 		}
 		m.term.endedAt = m.now
 		m.term.reportedStopped = m.term.reportedStopped || !m.term.tokenKnown // no workload acted in this term

@@ -21,7 +21,7 @@ const (
 	StatePaused          State = "paused"            // it does not contend until it is resumed
 	StateDraining        State = "draining"          // the workload will be stopped soon
 	StateUnhealthy       State = "unhealthy"         // the app is not healthy
-	StateNoCommand       State = "no-command"        // no podlease exec is connected, so the app cannot run
+	StateNoCommand       State = "no-command"        // no podlease exec is connected and answers
 	StateRan             State = "ran"               // the run of scheduled work has succeeded, here or elsewhere
 	StateShuttingDown    State = "shutting-down"
 )
@@ -40,6 +40,8 @@ func (m *Machine) Status(lock Status) Status {
 	switch {
 	case m.phase == Active:
 		return Status{State: StateActive}
+	case m.waitsForCommand():
+		return Status{own.State, own.Reason + "; the lease is kept, because a process of the command still lives"}
 	case own != Status{}:
 		return own
 	case lock != Status{}:
@@ -48,6 +50,11 @@ func (m *Machine) Status(lock Status) Status {
 		return Status{StateContending, "contending; " + m.lossReason}
 	}
 	return Status{StateContending, "contending"}
+}
+
+// waitsForCommand reports whether a command delays the release beyond the stop budget.
+func (m *Machine) waitsForCommand() bool {
+	return m.phase == Stopping && m.commandLives && !m.term.lost && m.now >= m.term.endedAt+m.settings.StopBudget
 }
 
 // obstacle returns why the candidate must not contend, or must not be active if it holds the lease.

@@ -37,8 +37,8 @@ type Config struct {
 	NativeSidecar bool
 	// DrainTimeout is how long Run waits after the end of its context for the workload to stop, but
 	// never less than the stop budget. If the workload still runs then, the candidate does not release
-	// the lease, and it expires. Only a candidate with a Workload and without NativeSidecar uses
-	// DrainTimeout.
+	// the lease, and it expires. Only a candidate with Commands, or with a Workload and without
+	// NativeSidecar, uses DrainTimeout.
 	DrainTimeout time.Duration
 
 	// Publisher publishes the role. It may be nil.
@@ -46,6 +46,8 @@ type Config struct {
 	// Workload reports whether the workload is healthy, and whether it has stopped. It is nil if
 	// nothing can observe the workload.
 	Workload Workload
+	// Commands reports on the commands under podlease exec. It may be nil.
+	Commands Commands
 	// Tokens makes the fencing tokens. If it is nil, the nodes do.
 	Tokens TokenSource
 	// OnEvent is called for each event, in order. It must not block, and may be nil.
@@ -72,6 +74,17 @@ type Workload interface {
 	// Stopped reports whether a check that began after the given time found that the workload
 	// accepts no new work. The workload may still finish its current work.
 	Stopped(after time.Time) bool
+}
+
+// Commands are the commands that run under podlease exec while the candidate is active. The methods
+// must return at once, and must not call the candidate.
+type Commands interface {
+	// Live reports whether a process of a command is known to live. Until it is gone, a hand-over
+	// renews the lease, even beyond the stop budget.
+	Live() bool
+	// Frozen reports whether no command can start, because podlease exec does not answer. The
+	// candidate then leaves the lease to others.
+	Frozen() bool
 }
 
 // TokenSource makes fencing tokens outside the nodes.
@@ -244,6 +257,10 @@ func (c *Candidate) apply(e candidate.Event) Leadership {
 	}
 	if c.machine.Phase() != candidate.Stopping || e.Kind == candidate.Shutdown {
 		c.stopSince = at
+	}
+	// Any step may release the lease, so the machine must not wait for the loop to learn this.
+	if lives := c.cfg.Commands != nil && c.cfg.Commands.Live(); lives != c.machine.CommandLives() {
+		c.effects = append(c.effects, c.machine.Step(now, candidate.Event{Kind: candidate.CommandSeen, Lives: lives})...)
 	}
 	c.effects = append(c.effects, c.machine.Step(now, e)...)
 	if remaining == 0 && c.machine.Holding() {

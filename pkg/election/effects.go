@@ -146,6 +146,9 @@ func (c *Candidate) observe() error {
 		e.Workload.State, e.Workload.Reason = w.Obstacle()
 		e.Stopped = c.machine.Phase() == candidate.Stopping && w.Stopped(c.stopSince)
 	}
+	if c.cfg.Commands != nil && c.cfg.Commands.Frozen() {
+		e.Workload.State, e.Workload.Reason = StateNoCommand, "podlease exec does not answer: it is frozen or suspended"
+	}
 	view := c.contender.View()
 	e.OtherHolder = view.Holder != ""
 	conflict := view.Obstacle == redlock.Conflict

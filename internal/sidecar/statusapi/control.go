@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/podlease/podlease/pkg/election"
@@ -36,7 +35,7 @@ func ParsePause(s string) (time.Duration, error) {
 }
 
 var controlPaths = []string{
-	"/v1/command", "/v1/command/ended", "/v1/command/succeeded",
+	"/v1/command", "/v1/command/alive", "/v1/command/ended", "/v1/command/running", "/v1/command/succeeded",
 	"/v1/drain", "/v1/pause", "/v1/resume", "/v1/retire", "/v1/step-down", "/v1/stopped",
 }
 
@@ -66,8 +65,13 @@ func NewControlHandler(source Source, verbs Verbs, commands Commands) http.Handl
 				return verbs.Stopped()
 			})(w, r)
 		},
-		"/v1/command":       func(w http.ResponseWriter, r *http.Request) { connect(w, r, commands) },
-		"/v1/command/ended": func(w http.ResponseWriter, r *http.Request) { c.commandEnded(w, r, verbs, commands) },
+		"/v1/command": func(w http.ResponseWriter, r *http.Request) { connect(w, r, commands) },
+		"/v1/command/alive": func(w http.ResponseWriter, r *http.Request) {
+			commands.Alive(r.Header.Get(CommandHeader))
+			c.answer(w, nil)
+		},
+		"/v1/command/running": func(w http.ResponseWriter, r *http.Request) { c.commandRuns(w, r, commands) },
+		"/v1/command/ended":   func(w http.ResponseWriter, r *http.Request) { c.commandEnded(w, r, verbs, commands) },
 		"/v1/command/succeeded": func(w http.ResponseWriter, r *http.Request) {
 			extendDeadline(w, time.Minute) // the nodes may need several renewals to confirm it
 			c.answer(w, verbs.RecordRun(r.Context()))
@@ -100,32 +104,6 @@ func (c *control) withoutQuery(verb func() error) http.HandlerFunc {
 		}
 		c.answer(w, verb())
 	}
-}
-
-// connect keeps the request of a podlease exec open for as long as that program runs.
-func connect(w http.ResponseWriter, r *http.Request, commands Commands) {
-	disconnect, ok := commands.Connect(r.Header.Get(CommandHeader))
-	if !ok {
-		w.Header().Set("Retry-After", "1")
-		writeProblem(w, http.StatusTooManyRequests, "too many podlease exec programs are connected: try again later")
-		return
-	}
-	defer disconnect()
-	w.WriteHeader(http.StatusOK)
-	if err := http.NewResponseController(w).Flush(); err != nil {
-		return
-	}
-	<-r.Context().Done()
-}
-
-func (c *control) commandEnded(w http.ResponseWriter, r *http.Request, verbs Verbs, commands Commands) {
-	failed, err := strconv.ParseBool(r.URL.Query().Get("failed"))
-	if err != nil {
-		text := fmt.Sprintf("query %q is not allowed: want failed=true or failed=false", r.URL.RawQuery)
-		writeProblem(w, http.StatusBadRequest, text)
-		return
-	}
-	c.answer(w, verbs.CommandEnded(failed, commands.OthersRun(r.Header.Get(CommandHeader))))
 }
 
 func (c *control) stepDown(w http.ResponseWriter, r *http.Request, verbs Verbs) {

@@ -44,6 +44,10 @@ type Commands interface {
 	// Connect adds the program that id names. It returns false if too many are connected; otherwise
 	// the caller must call disconnect when the connection ends.
 	Connect(id string) (disconnect func(), ok bool)
+	// Alive records a heartbeat of a connected program.
+	Alive(id string)
+	// Begin is like Connect, but adds a running command of that program.
+	Begin(id string) (end func(), ok bool)
 	// OthersRun reports whether a command of another program than id may run.
 	OthersRun(id string) bool
 }

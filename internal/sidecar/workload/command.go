@@ -12,30 +12,76 @@ import (
 // for a moment two while a container restarts.
 const maxCommands = 8
 
+// maxSilence is how long a podlease exec may send no heartbeat. It sends one each second.
+const maxSilence = 3 * time.Second
+
 // Command is an app that runs under podlease exec. The candidate may contend only while a podlease
 // exec is connected. It connects after it has found the app's program.
 type Command struct {
 	mu        sync.Mutex
-	connected []string // the names of the connected programs
+	connected []*connection // one for each program
+	running   []*connection // one for each command that has a living process
 }
 
-var _ election.Workload = (*Command)(nil)
+// connection is an open request of a podlease exec.
+type connection struct {
+	id    string
+	heard time.Time // the last heartbeat; zero if this version of the program sends none
+}
+
+var (
+	_ election.Workload = (*Command)(nil)
+	_ election.Commands = (*Command)(nil)
+)
 
 // Connect counts the podlease exec that id names as connected until the caller calls disconnect. It
 // returns false if maxCommands are connected.
-func (c *Command) Connect(id string) (disconnect func(), ok bool) {
+func (c *Command) Connect(id string) (disconnect func(), ok bool) { return c.add(&c.connected, id) }
+
+// Begin counts the command of that podlease exec as living until the caller calls end. It returns
+// false if maxCommands live.
+func (c *Command) Begin(id string) (end func(), ok bool) { return c.add(&c.running, id) }
+
+func (c *Command) add(list *[]*connection, id string) (remove func(), ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.connected) >= maxCommands {
+	if len(*list) >= maxCommands {
 		return nil, false
 	}
-	c.connected = append(c.connected, id)
-	return sync.OnceFunc(func() {
+	added := &connection{id: id}
+	*list = append(*list, added)
+	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		i := slices.Index(c.connected, id)
-		c.connected = slices.Delete(c.connected, i, i+1)
-	}), true
+		*list = slices.DeleteFunc(*list, func(other *connection) bool { return other == added })
+	}, true
+}
+
+// Alive records a heartbeat. After its first one, a podlease exec must keep sending them.
+func (c *Command) Alive(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, program := range c.connected {
+		if program.id == id {
+			program.heard = time.Now()
+		}
+	}
+}
+
+// Live implements election.Commands.
+func (c *Command) Live() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.running) > 0
+}
+
+// Frozen implements election.Commands. Silence does not count while a command lives, so a short
+// freeze costs no term. After a long one, the command's keeper ends the command.
+func (c *Command) Frozen() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	answers := func(p *connection) bool { return p.heard.IsZero() || time.Since(p.heard) < maxSilence }
+	return len(c.running) == 0 && len(c.connected) > 0 && !slices.ContainsFunc(c.connected, answers)
 }
 
 // OthersRun reports whether a command of another podlease exec than id may run. A podlease exec
@@ -44,7 +90,7 @@ func (c *Command) Connect(id string) (disconnect func(), ok bool) {
 func (c *Command) OthersRun(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	others := slices.ContainsFunc(c.connected, func(other string) bool { return other != id })
+	others := slices.ContainsFunc(slices.Concat(c.connected, c.running), func(o *connection) bool { return o.id != id })
 	return id != "" && (others || len(c.connected) == 0)
 }
 
@@ -60,5 +106,5 @@ func (c *Command) Obstacle() (state election.State, why string) {
 }
 
 // Stopped implements election.Workload. It is always true, because podlease exec kills its command
-// within the stop budget.
+// within the stop budget, and Live reports a command that takes longer.
 func (*Command) Stopped(time.Time) bool { return true }

@@ -2,6 +2,8 @@ package workload_test
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
@@ -55,4 +57,40 @@ func TestOnlyTheSingleConnectedPodleaseExecKnowsThatNoCommandRuns(t *testing.T) 
 	want(map[string]bool{"": false, "old": true, "next": true})
 	disconnect()
 	want(map[string]bool{"": false, "old": true, "next": false})
+}
+
+func TestPodleaseExecIsFrozenIfItsHeartbeatsStopAndNoCommandLives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c workload.Command
+		want := func(after time.Duration, frozen bool, why string) {
+			t.Helper()
+			if time.Sleep(after); c.Frozen() != frozen {
+				t.Errorf("frozen is %v, but %s", !frozen, why)
+			}
+		}
+		want(time.Hour, false, "no program is connected")
+		_, _ = c.Connect("one")
+		want(time.Hour, false, "an older version sends no heartbeats")
+		c.Alive("one")
+		want(2*time.Second, false, "only one heartbeat is missing")
+		end, _ := c.Begin("one")
+		want(time.Hour, false, "its command lives")
+		end()
+		c.Alive("another")
+		want(0, true, "it has been silent for an hour")
+		c.Alive("one")
+		want(0, false, "it answers again")
+	})
+}
+
+func TestCommandOfAKilledPodleaseExecStillCounts(t *testing.T) {
+	var c workload.Command
+	end, _ := c.Begin("killed")
+	_, _ = c.Connect("next")
+	if !c.Live() || !c.OthersRun("next") {
+		t.Error("the command does not count while it lives")
+	}
+	if end(); c.Live() || c.OthersRun("next") {
+		t.Error("the command counts after its end")
+	}
 }

@@ -1,0 +1,60 @@
+package statusapi
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+)
+
+// connect keeps the request of a podlease exec open for as long as that program runs.
+func connect(w http.ResponseWriter, r *http.Request, commands Commands) {
+	id := r.Header.Get(CommandHeader)
+	disconnect, ok := commands.Connect(id)
+	if !ok {
+		tooManyCommands(w)
+		return
+	}
+	defer disconnect()
+	if r.URL.Query().Get("heartbeat") == "true" {
+		commands.Alive(id)
+	}
+	keepOpen(w, r)
+}
+
+// commandRuns keeps a request open for as long as a process of the command lives. It counts the
+// command before it checks the term, so the candidate cannot release the lease between both.
+func (c *control) commandRuns(w http.ResponseWriter, r *http.Request, commands Commands) {
+	end, ok := commands.Begin(r.Header.Get(CommandHeader))
+	if !ok {
+		tooManyCommands(w)
+		return
+	}
+	defer end()
+	if l := c.leadership(); !l.Active() || l.Term != r.URL.Query().Get("term") {
+		writeProblem(w, http.StatusConflict, "cannot start a command: this candidate is not active in that term")
+		return
+	}
+	keepOpen(w, r)
+}
+
+func tooManyCommands(w http.ResponseWriter) {
+	w.Header().Set("Retry-After", "1")
+	writeProblem(w, http.StatusTooManyRequests, "too many podlease exec programs are connected: try again later")
+}
+
+func keepOpen(w http.ResponseWriter, r *http.Request) {
+	w.WriteHeader(http.StatusOK)
+	if err := http.NewResponseController(w).Flush(); err == nil {
+		<-r.Context().Done()
+	}
+}
+
+func (c *control) commandEnded(w http.ResponseWriter, r *http.Request, verbs Verbs, commands Commands) {
+	failed, err := strconv.ParseBool(r.URL.Query().Get("failed"))
+	if err != nil {
+		text := fmt.Sprintf("query %q is not allowed: want failed=true or failed=false", r.URL.RawQuery)
+		writeProblem(w, http.StatusBadRequest, text)
+		return
+	}
+	c.answer(w, verbs.CommandEnded(failed, commands.OthersRun(r.Header.Get(CommandHeader))))
+}
