@@ -2,15 +2,15 @@ package service
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/podlease/podlease/internal/boottime"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/pkg/election"
 )
 
 // ErrLost is the reason for the exit after a loss, with --on-loss=exit.
-var ErrLost = errors.New("lease lost, with --on-loss=exit")
+var ErrLost error = &exit.Error{Code: exit.Lost, Text: "lease lost, with --on-loss=exit"}
 
 // lossDetector notices that the lease was lost, for --on-loss=exit. Normally the candidate reports
 // the loss with an event. If the election loop hangs, the detector notices that the term has ended

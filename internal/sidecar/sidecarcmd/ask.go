@@ -2,11 +2,9 @@ package sidecarcmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecarclient"
 )
 
 // subcommands are the subcommands. Each sends a request to the running sidecar.
@@ -106,47 +105,26 @@ func writeSubcommandHelp(w io.Writer, subcommand string, f *settings.Flags) {
 }
 
 // send sends the request and returns the sidecar's new state.
-func (r *request) send(ctx context.Context) (statusapi.Document, error) {
-	target := url.URL{Scheme: "http", Host: r.address, Path: "/v1/" + r.subcommand}
+func (r *request) send(ctx context.Context) (sidecarclient.Document, error) {
+	path := "/v1/" + r.subcommand
 	if r.subcommand == "step-down" {
-		target.RawQuery = url.Values{"for": {r.pause.String()}}.Encode()
+		path += "?" + url.Values{"for": {r.pause.String()}}.Encode()
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), http.NoBody)
+	direct := sidecarclient.Direct()
+	defer direct.CloseIdleConnections()
+	doc, err := sidecarclient.Client{URL: "http://" + r.address, HTTP: direct}.Post(ctx, path)
+	if status, ok := errors.AsType[*sidecarclient.StatusError](err); ok && status.Reason != "" {
+		return doc, fmt.Errorf("refused: %s", status.Reason)
+	}
 	if err != nil {
-		return statusapi.Document{}, err
+		return doc, fmt.Errorf("no reply from the sidecar at %s: %w: "+
+			"check that it runs, and that its --control-listen has this address", r.address, err)
 	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // this transport uses no proxy
-	resp, err := client.Do(req)
-	if err != nil {
-		return statusapi.Document{}, fmt.Errorf("no reply from the sidecar at %s: %w: "+
-			"check that it runs, and that its --control-listen has this address", r.address, statusapi.WithoutURL(err))
-	}
-	defer resp.Body.Close()
-	return readReply(resp)
-}
-
-func readReply(resp *http.Response) (statusapi.Document, error) {
-	body := json.NewDecoder(io.LimitReader(resp.Body, statusapi.MaxReply))
-	if resp.StatusCode == http.StatusAccepted {
-		var doc statusapi.Document
-		if err := body.Decode(&doc); err != nil {
-			return doc, fmt.Errorf("read the reply of the sidecar at %s: %w", resp.Request.URL.Host, err)
-		}
-		return doc, nil
-	}
-	var problem struct{ Error string }
-	if err := body.Decode(&problem); err != nil || problem.Error == "" {
-		return statusapi.Document{}, fmt.Errorf("%s answered %s: check that it is the --control-listen of the sidecar",
-			resp.Request.URL.Host, resp.Status)
-	}
-	if resp.StatusCode == http.StatusConflict {
-		return statusapi.Document{}, fmt.Errorf("refused: %s", problem.Error)
-	}
-	return statusapi.Document{}, fmt.Errorf("the sidecar answered %s: %s", resp.Status, problem.Error)
+	return doc, nil
 }
 
 // describe describes the sidecar's state in one line.
-func describe(d statusapi.Document) string {
+func describe(d sidecarclient.Document) string {
 	line := fmt.Sprintf("lock %s: %s is %s", d.Lock, d.Identity, d.Role)
 	if d.Reason != "" {
 		line += ", " + d.Reason

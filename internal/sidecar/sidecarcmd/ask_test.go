@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
@@ -30,6 +31,7 @@ func (c *fakeCandidate) StepDown(d time.Duration) error  { return c.record("step
 func (c *fakeCandidate) Pause() error                    { return c.record("pause") }
 func (c *fakeCandidate) Resume() error                   { return c.record("resume") }
 func (c *fakeCandidate) Stopped() error                  { return c.record("stopped") }
+func (c *fakeCandidate) Retire() error                   { return c.record("retire") }
 func (c *fakeCandidate) CommandEnded(bool, bool) error   { return c.record("ended") }
 func (c *fakeCandidate) RecordRun(context.Context) error { return c.record("succeeded") }
 func (c *fakeCandidate) Changed() <-chan struct{}        { return nil }
@@ -82,7 +84,7 @@ func TestSubcommandSendsItsRequest(t *testing.T) {
 func TestSubcommandReportsARefusal(t *testing.T) {
 	c := &fakeCandidate{refusal: &election.RefusedError{Reason: "nothing is held"}}
 	code, stdout, stderr := runWith(t, nil, "stopped", "--control-listen="+c.start(t))
-	if code != exitOther || stdout != "" || !strings.Contains(
+	if code != exit.Other || stdout != "" || !strings.Contains(
 		stderr, "nothing is held",
 	) || strings.Count(stderr, "\n") != 1 {
 		t.Errorf("exit code %d, output %q, stderr %q, want 1 and one line with the reason for the refusal",
@@ -98,7 +100,7 @@ func TestSubcommandReportsThatNoSidecarRuns(t *testing.T) {
 	address := ln.Addr().String()
 	ln.Close()
 	code, _, stderr := runWith(t, nil, "drain", "--control-listen="+address)
-	if code != exitOther || !strings.Contains(stderr, address) || !strings.Contains(stderr, "--control-listen") {
+	if code != exit.Other || !strings.Contains(stderr, address) || !strings.Contains(stderr, "--control-listen") {
 		t.Errorf("exit code %d, stderr %q, want 1 and a message that names the address and --control-listen", code, stderr)
 	}
 }
@@ -108,7 +110,7 @@ func TestSubcommandEndsAtTheTimeout(t *testing.T) {
 	t.Cleanup(silent.Close)
 	address := strings.TrimPrefix(silent.URL, "http://")
 	code, _, stderr := runWith(t, nil, "drain", "--timeout=50ms", "--control-listen="+address)
-	if code != exitOther || !strings.Contains(stderr, address) {
+	if code != exit.Other || !strings.Contains(stderr, address) {
 		t.Errorf("exit code %d, stderr %q, want 1 and a message that names the address", code, stderr)
 	}
 }
@@ -117,7 +119,7 @@ func TestSubcommandReportsTheStatusOfAnotherServer(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(other.Close)
 	code, _, stderr := runWith(t, nil, "drain", "--control-listen="+strings.TrimPrefix(other.URL, "http://"))
-	if code != exitOther || !strings.Contains(stderr, "404") {
+	if code != exit.Other || !strings.Contains(stderr, "404") {
 		t.Errorf("exit code %d, stderr %q, want 1 and a message with the status 404", code, stderr)
 	}
 }

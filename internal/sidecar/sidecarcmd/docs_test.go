@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/podlease/podlease/internal/exit"
 )
 
 // section returns the part of docs/sidecar.md under a heading of level two.
@@ -42,7 +44,7 @@ func firstCells(text string) string {
 
 func TestDocumentationHasTheFlagsOfTheHelp(t *testing.T) {
 	var help bytes.Buffer
-	if code := Run(t.Context(), "", []string{"--help"}, nil, &help, os.Stderr); code != exitOK {
+	if code := Run(t.Context(), "", []string{"--help"}, nil, &help, os.Stderr); code != exit.OK {
 		t.Fatalf("--help exits with %d, want 0", code)
 	}
 	got := matches("`(--[a-z-]+)`", firstCells(section(t, "Flags")))
@@ -57,7 +59,7 @@ func TestDocumentationHasTheFlagsOfTheHelp(t *testing.T) {
 func TestDocumentationHasTheExitCodes(t *testing.T) {
 	got := matches(`(?m)^\| (\d+) \|`, section(t, "Ending"))
 	var want []string
-	for _, code := range []int{exitOK, exitOther, exitUsage, exitUnfit, exitLost} {
+	for _, code := range []int{exit.OK, exit.Other, exit.Settings, exit.Unfit, exit.Lost} {
 		want = append(want, strconv.Itoa(code))
 	}
 	slices.Sort(want)

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/podlease/podlease/internal/exit"
 )
 
 // sameSignal is how long after the first signal another one counts as the same. For example,
@@ -31,7 +33,7 @@ func Main(version string) int {
 			<-signals
 		}
 		fmt.Fprintln(os.Stderr, program+": stopped by a second signal: a lease that was not released expires by itself")
-		os.Exit(exitOther)
+		os.Exit(exit.Other)
 	}()
 	return Run(ctx, version, os.Args[1:], os.Environ(), os.Stdout, os.Stderr)
 }

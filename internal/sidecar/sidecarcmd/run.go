@@ -8,20 +8,11 @@ import (
 	"io"
 	"strings"
 
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/service"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
-	"github.com/podlease/podlease/pkg/election"
-)
-
-// Exit codes. Restart rules of Pods rely on them.
-const (
-	exitOK    = 0
-	exitOther = 1
-	exitUsage = 2  // wrong settings
-	exitUnfit = 3  // too many nodes are ineligible for a quorum
-	exitLost  = 42 // the lease was lost, with --on-loss=exit
 )
 
 const program = config.Program
@@ -33,10 +24,7 @@ func Run(ctx context.Context, version string, args, env []string, stdout, stderr
 	if errors.Is(err, settings.ErrVersion) {
 		err = writeVersion(stdout, build)
 	}
-	if err != nil {
-		fmt.Fprintf(stderr, "%s: %s\n", program, oneLine(err.Error()))
-	}
-	return exitCode(err)
+	return exit.Report(err, program, stderr)
 }
 
 func dispatch(ctx context.Context, build statusapi.Build, args, env []string, stdout, stderr io.Writer) error {
@@ -59,21 +47,6 @@ func dispatch(ctx context.Context, build statusapi.Build, args, env []string, st
 	return service.Run(ctx, opt, build, opt.Logging.Logger(stderr))
 }
 
-func exitCode(err error) int {
-	var setting *settings.Error
-	switch {
-	case err == nil:
-		return exitOK
-	case errors.As(err, &setting):
-		return exitUsage
-	case errors.Is(err, election.ErrUnfit):
-		return exitUnfit
-	case errors.Is(err, service.ErrLost):
-		return exitLost
-	}
-	return exitOther
-}
-
 // oneLine replaces line breaks, because a message may contain a value with line breaks.
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
@@ -94,5 +67,5 @@ Exit codes:
 %3d  wrong settings
 %3d  too many nodes are ineligible for a quorum
 %3d  lease lost, with --on-loss=exit
-`, exitOK, exitOther, exitUsage, exitUnfit, exitLost)
+`, exit.OK, exit.Other, exit.Settings, exit.Unfit, exit.Lost)
 }

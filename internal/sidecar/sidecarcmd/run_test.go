@@ -6,9 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
 )
@@ -187,8 +189,8 @@ func withRequired(args []string) []string {
 
 func assertUsageError(t *testing.T, code int, stdout, stderr string) {
 	t.Helper()
-	if code != exitUsage {
-		t.Errorf("exit code %d, want %d", code, exitUsage)
+	if code != exit.Settings {
+		t.Errorf("exit code %d, want %d", code, exit.Settings)
 	}
 	if stdout != "" {
 		t.Errorf("standard output has %q, want nothing", stdout)
@@ -263,7 +265,7 @@ func TestHelpListsEveryFlag(t *testing.T) {
 		app-health app-health-failures app-health-interval on-loss require-command priority native-sidecar
 		drain-timeout username username-file password-file tls-ca-file tls-cert-file tls-key-file
 		tls-server-name log-level log-format version help`) {
-		if !strings.Contains(stdout, "--"+name+" ") && !strings.Contains(stdout, "--"+name+"\n") {
+		if !regexp.MustCompile("--" + name + `[ \n[]`).MatchString(stdout) {
 			t.Errorf("there is no --%s", name)
 		}
 	}
@@ -304,7 +306,7 @@ func TestAnAddressInUseIsNamed(t *testing.T) {
 	for _, name := range []string{"listen", "control-listen"} {
 		code, _, stderr := runWith(t, nil, "--lock=x", "--redis=127.0.0.1:1", "--publish=none",
 			"--listen=127.0.0.1:0", "--control-listen=127.0.0.1:0", "--"+name+"="+address) // the last value counts
-		if code != exitOther || !strings.Contains(stderr, "--"+name+" ") || !strings.Contains(stderr, address) {
+		if code != exit.Other || !strings.Contains(stderr, "--"+name+" ") || !strings.Contains(stderr, address) {
 			t.Errorf("exit code %d, stderr %q, want 1 and a message that names --%s and %s", code, stderr, name, address)
 		}
 	}
