@@ -47,7 +47,7 @@ func dispatch(ctx context.Context, args []string, p execcmd.Process) error {
 	case "version", "--version":
 		return printVersion(p)
 	case "install":
-		return runCommand(ctx, &installation{}, "PATH may exist and be in use.", args, p)
+		return runCommand(ctx, &execcmd.Install{}, "PATH may exist and be in use.", args, p)
 	case "exec":
 		if len(args) > 0 && args[0] == "probe" {
 			return runCommand(ctx, &execcmd.ProbeOptions{}, execcmd.ProbeAbout, args[1:], p)

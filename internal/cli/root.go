@@ -76,7 +76,7 @@ func (t *tool) root() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })
 	root.AddCommand(
 		t.statusCommand(), t.doctorCommand(), t.stepDownCommand(), t.pauseCommand(), t.resumeCommand(),
-		t.execCommand(), t.demoCommand(), t.versionCommand(),
+		t.execCommand(), t.demoCommand(), t.versionCommand(), t.installCommand(),
 	)
 	root.SetOut(t.Stdout) // before the commands for completion, which keep the output
 	root.SetErr(t.Stderr)
@@ -111,6 +111,7 @@ type action func(ctx context.Context, args []string) error
 func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) action) *cobra.Command {
 	flags := settings.Of(c.Flags())
 	act := prepare(flags)
+	c.Version = t.currentVersion()
 	if c.Args == nil {
 		c.Args = noArguments
 	}

@@ -155,6 +155,8 @@ func TestHelpAndVersion(t *testing.T) {
 			args: []string{"exec", "probe", "--help"},
 			want: []string{"podlease exec probe [flags] TARGET", "PODLEASE_TIMEOUT", "1s", "--header"},
 		},
+		"a command's --version": {args: []string{"step-down", "--version"}, want: []string{"podlease ", runtime.GOOS}},
+
 		"version":   {args: []string{"version"}, want: []string{"podlease ", runtime.GOOS}},
 		"--version": {args: []string{"--version"}, want: []string{"podlease ", runtime.GOOS}},
 	} {

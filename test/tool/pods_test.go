@@ -25,7 +25,7 @@ func listsPods(pods ...string) string {
 		items = append(items, map[string]any{"metadata": map[string]any{
 			"namespace": f[0], "name": f[1],
 			"annotations": map[string]string{"podlease.io/lock": strings.ReplaceAll(f[2], ":", "/")},
-			"labels":      map[string]string{"podlease.io/role": f[3]},
+			"labels":      map[string]string{"podlease.io/role": f[3], "example.com/role": "active"},
 		}})
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -52,5 +52,10 @@ var _ = Describe("podlease status with --redis and a namespace", func() {
 		}
 		Expect(run(ctx, "status", redisFlag(servers...), api, "-n", "shop", "shop/orders").stdout).
 			To(ContainSubstring("shop/orders-1"))
+
+		By("reading the label of the deprecated --role-label")
+		r = run(ctx, "status", redisFlag(servers...), api, "-n=shop", "-o=json", "--role-label=example.com/role")
+		Expect(r.code).To(BeZero(), r.stderr)
+		Expect(statusReport(r).Locks[0].Pods[1].Agrees).To(BeTrue())
 	}, SpecTimeout(behaviour.Timeout))
 })

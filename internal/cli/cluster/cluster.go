@@ -32,6 +32,8 @@ type Config struct {
 	// Kubeconfig is a file; empty means $KUBECONFIG, ~/.kube/config, or the Pod's ServiceAccount.
 	Kubeconfig string
 	Context    string
+	// RoleLabel is the key of the role label; empty means the key that each sidecar uses.
+	RoleLabel string
 }
 
 // Cluster has clients of an API server.
@@ -42,7 +44,8 @@ type Cluster struct {
 	Metadata metadata.Interface
 
 	*objects
-	http *http.Client
+	http      *http.Client
+	roleLabel string
 }
 
 // Connect reads the kubeconfig. It sends no request.
@@ -52,7 +55,7 @@ func Connect(cfg Config) (*Cluster, error) {
 	rules.WarnIfAllMissing = false // the error below replaces this warning
 	overrides := &clientcmd.ConfigOverrides{CurrentContext: cfg.Context}
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
-	c := &Cluster{}
+	c := &Cluster{roleLabel: cfg.RoleLabel}
 	rc, err := loader.ClientConfig()
 	if err == nil {
 		c.Namespace, _, err = loader.Namespace()

@@ -1,4 +1,4 @@
-package main
+package execcmd
 
 import (
 	"context"
@@ -7,17 +7,18 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/podlease/podlease/internal/exec/execcmd"
 	"github.com/podlease/podlease/internal/settings"
 )
 
-// installation copies this program to a path, for example to a volume from which another container
+// Install copies this program to a path, for example to a volume from which another container
 // runs it. The path may exist and be in use.
-type installation struct{ path string }
+type Install struct{ path string }
 
-func (i *installation) AddFlags(*settings.Flags) {}
+// AddFlags adds nothing, because the command has no flags.
+func (i *Install) AddFlags(*settings.Flags) {}
 
-func (i *installation) Complete(_ *settings.Flags, arguments []string) error {
+// Complete checks the arguments.
+func (i *Install) Complete(_ *settings.Flags, arguments []string) error {
 	if len(arguments) != 1 || arguments[0] == "" {
 		return &settings.Error{Text: fmt.Sprintf("install: %d arguments: want one, the path of the copy", len(arguments))}
 	}
@@ -25,7 +26,8 @@ func (i *installation) Complete(_ *settings.Flags, arguments []string) error {
 	return nil
 }
 
-func (i *installation) Run(context.Context, execcmd.Process) error { return install(i.path) }
+// Run copies the program.
+func (i *Install) Run(context.Context, Process) error { return install(i.path) }
 
 // installedMode lets every user run the copy, because the app's container can have any user.
 const installedMode = 0o555
