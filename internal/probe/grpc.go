@@ -8,16 +8,19 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 )
 
-// checkGRPC calls the standard health service of gRPC servers (grpc.health.v1.Health/Check),
-// without TLS, as the kubelet does.
+// checkGRPC calls the standard health service of gRPC servers (grpc.health.v1.Health/Check).
 //
 // It does not use the gRPC library, which would make this program half as large again. Each Pod has
 // a copy of the program, and each probe starts it. The request has only one string, and the
 // response only one number.
-func checkGRPC(ctx context.Context, address, service string) error {
-	resp, err := callGRPC(ctx, address, service)
+func (t Target) checkGRPC(ctx context.Context) error {
+	address, service := t.url.Host, strings.TrimPrefix(t.url.Path, "/")
+	transport, scheme := t.transport()
+	defer transport.CloseIdleConnections()
+	resp, err := callGRPC(ctx, transport, scheme+"://"+address, service)
 	if err != nil {
 		return err
 	}
@@ -43,8 +46,8 @@ func checkGRPC(ctx context.Context, address, service string) error {
 	return nil
 }
 
-func callGRPC(ctx context.Context, address, service string) (*http.Response, error) {
-	url := "http://" + address + "/grpc.health.v1.Health/Check"
+func callGRPC(ctx context.Context, transport *http.Transport, server, service string) (*http.Response, error) {
+	url := server + "/grpc.health.v1.Health/Check"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(healthRequest(service)))
 	if err != nil {
 		return nil, err
@@ -52,9 +55,6 @@ func callGRPC(ctx context.Context, address, service string) (*http.Response, err
 	req.Header.Set("Content-Type", "application/grpc")
 	req.Header.Set("Te", "trailers")
 	req.Header.Set("User-Agent", userAgent)
-	transport := &http.Transport{Protocols: &http.Protocols{}}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	context.AfterFunc(ctx, transport.CloseIdleConnections)
 	return transport.RoundTrip(req)
 }
 

@@ -2,7 +2,6 @@ package probe
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +16,16 @@ const (
 	maxShownBody = 200
 )
 
+// StatusError means that the app answered with a status that fails the probe.
+type StatusError struct {
+	// Summary is the message without the body, which may be private and differ each time.
+	Summary string
+	code    int
+	body    []byte
+}
+
+func (e *StatusError) Error() string { return fmt.Sprintf("%s: %.*q", e.Summary, maxShownBody, e.body) }
+
 // checkHTTP accepts every status from 200 to 399. Like the kubelet, it does not verify
 // certificates, and does not follow redirects to another host.
 func (t Target) checkHTTP(ctx context.Context) error {
@@ -24,13 +33,9 @@ func (t Target) checkHTTP(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	transport := &http.Transport{ // without a proxy, because the app is in the same Pod
-		//nolint:gosec // the kubelet does not verify the certificates of apps either
-		TLSClientConfig:    &tls.Config{InsecureSkipVerify: true},
-		DisableKeepAlives:  true,
-		DisableCompression: true,
-		ForceAttemptHTTP2:  true,
-	}
+	transport, scheme := t.transport()
+	defer transport.CloseIdleConnections()
+	req.URL.Scheme = scheme
 	client := &http.Client{Transport: transport, CheckRedirect: checkRedirect}
 	resp, err := client.Do(req)
 	if err != nil {
@@ -42,7 +47,7 @@ func (t Target) checkHTTP(ctx context.Context) error {
 		return fmt.Errorf("read the response of %s: %w", t.url, err)
 	}
 	if resp.StatusCode < http.StatusOK || resp.StatusCode >= http.StatusBadRequest {
-		return fmt.Errorf("%s answered %s: %.*q", t.url, resp.Status, maxShownBody, body)
+		return &StatusError{Summary: fmt.Sprintf("%s answered %s", t.url, resp.Status), code: resp.StatusCode, body: body}
 	}
 	return nil
 }

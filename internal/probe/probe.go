@@ -1,4 +1,5 @@
-// Package probe runs the kubelet's probes from inside the container.
+// Package probe runs the kubelet's probes from inside the Pod, for the sidecar and for podlease
+// exec.
 package probe
 
 import (
@@ -6,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 )
@@ -17,18 +20,21 @@ const userAgent = "kube-probe/podlease"
 type Target struct {
 	url     *url.URL
 	headers []header
+	podIP   netip.Addr // zero if it is unknown
 }
 
 // header is one header of an HTTP request.
 type header struct{ name, value string }
 
 // ErrTarget is in the error for an invalid target.
-var ErrTarget = errors.New("want http:// or https:// with a host, tcp://host:port, or grpc://host:port[/service]")
+var ErrTarget = errors.New("want http://, https:// or h2c:// with a host, tcp://host:port, " +
+	"or grpc://host:port[/service], or the same with grpcs://")
 
 // ErrHeader is in the error for an invalid header.
 var ErrHeader = errors.New(`want "Name: value", for http:// and https:// only`)
 
-// Parse reads a target, and the headers for HTTP. Each header is "Name: value".
+// Parse reads a target, and the headers for HTTP. Each header is "Name: value". The scheme h2c is
+// HTTP/2 without TLS, and grpcs is gRPC with TLS.
 func Parse(target string, headers []string) (Target, error) {
 	u, err := url.Parse(target)
 	if err != nil || u.Host == "" || u.User != nil {
@@ -36,11 +42,11 @@ func Parse(target string, headers []string) (Target, error) {
 	}
 	t := Target{url: u}
 	switch u.Scheme {
-	case "http", "https":
+	case "http", "https", "h2c":
 		t.headers, err = parseHeaders(headers)
 		return t, err
-	case "tcp", "grpc":
-		if !isHostPort(u) || (u.Scheme == "tcp" && u.Path != "") {
+	case "tcp", "grpc", "grpcs":
+		if !isHostPort(u) || (u.Scheme == "tcp" && u.Path != "" && u.Path != "/") {
 			return Target{}, fmt.Errorf("%q: %w", target, ErrTarget)
 		}
 		if len(headers) > 0 {
@@ -49,6 +55,23 @@ func Parse(target string, headers []string) (Target, error) {
 		return t, nil
 	}
 	return Target{}, fmt.Errorf("%q: %w", target, ErrTarget)
+}
+
+// LocalAllowed describes the targets that ParseLocal accepts.
+const LocalAllowed = "http://, https:// or tcp:// (also h2c://, grpc:// or grpcs://) with a loopback host " +
+	"and a port, such as http://127.0.0.1:8080/healthz"
+
+// ErrLocal is in the error for a target that ParseLocal refuses.
+var ErrLocal = errors.New("want " + LocalAllowed)
+
+// ParseLocal is Parse for targets on loopback, so that a sidecar never checks the app of another
+// Pod.
+func ParseLocal(target string, headers []string) (Target, error) {
+	t, err := Parse(target, headers)
+	if errors.Is(err, ErrTarget) || err == nil && !isLoopback(t.url.Hostname()) {
+		return Target{}, fmt.Errorf("%q: %w", target, ErrLocal)
+	}
+	return t, err
 }
 
 func isHostPort(u *url.URL) bool {
@@ -67,20 +90,48 @@ func parseHeaders(given []string) ([]header, error) {
 	return out, nil
 }
 
-// Check probes the target once. Nil means success.
+// InPod returns a target that Check probes at the Pod's IP address first, as the kubelet does. It
+// changes only a target on loopback with a port.
+func (t Target) InPod(ip netip.Addr) Target {
+	if isLoopback(t.url.Hostname()) && t.url.Port() != "" {
+		t.podIP = ip
+	}
+	return t
+}
+
+// Check probes the target once, on a new connection. Nil means success.
+//
+// Some apps listen only on loopback, or allow only requests from there. So Check tries loopback
+// after a failure at the Pod's IP address, unless the app has reported a server error.
 func (t Target) Check(ctx context.Context) error {
+	if !t.podIP.IsValid() {
+		return t.check(ctx)
+	}
+	u := *t.url
+	u.Host = net.JoinHostPort(t.podIP.String(), u.Port())
+	err := Target{url: &u, headers: t.headers}.check(ctx)
+	if status, ok := errors.AsType[*StatusError](err); err == nil || ok && status.code >= http.StatusInternalServerError {
+		return err
+	}
+	if local := t.check(ctx); local == nil || Refused(err) {
+		return local
+	}
+	return err
+}
+
+func (t Target) check(ctx context.Context) error {
 	switch t.url.Scheme {
 	case "tcp":
 		return checkTCP(ctx, t.url.Host)
-	case "grpc":
-		return checkGRPC(ctx, t.url.Host, strings.TrimPrefix(t.url.Path, "/"))
+	case "grpc", "grpcs":
+		return t.checkGRPC(ctx)
 	}
 	return t.checkHTTP(ctx)
 }
 
 // checkTCP succeeds if it can connect.
 func checkTCP(ctx context.Context, address string) error {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := dial(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}

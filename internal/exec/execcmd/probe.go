@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"github.com/podlease/podlease/internal/exit"
@@ -17,8 +18,9 @@ does not run, and the probe always succeeds. On the active Pod, it works like th
 probes:
 
   http, https  succeed with a status from 200 to 399
+  h2c          the same over HTTP/2 without TLS
   tcp          succeeds if the port accepts a connection
-  grpc         succeeds if the health service answers SERVING
+  grpc, grpcs  succeed if the health service answers SERVING
   CMD          succeeds with exit code 0`
 
 const (
@@ -33,6 +35,7 @@ type ProbeOptions struct {
 	timeout time.Duration
 	grace   time.Duration
 	headers []string
+	podIP   netip.Addr
 
 	target  probe.Target
 	command []string // instead of the target
@@ -46,6 +49,7 @@ func (o *ProbeOptions) AddFlags(f *settings.Flags) {
 	f.Duration(&o.grace, 0, settings.Flag{
 		Name: "grace", Usage: "how long after the command's start a failure counts as success", Allowed: graceAllowed,
 	})
+	f.PodIP(&o.podIP)
 	f.Texts(&o.headers, settings.Flag{
 		Name: "header", Usage: `a header of the HTTP request, such as "Host: shop"; may be repeated`,
 		Allowed: `"Name: value", only for http:// and https://`,
@@ -112,7 +116,7 @@ func (o *ProbeOptions) check(ctx context.Context, p Process) error {
 
 func (o *ProbeOptions) ask(ctx context.Context, p Process) error {
 	if o.command == nil {
-		return o.target.Check(ctx)
+		return o.target.InPod(o.podIP).Check(ctx)
 	}
 	code, err := runCheck(ctx, o.command, p)
 	if err == nil && code != 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/apiserver"
+	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/settings/nodes"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
@@ -49,6 +50,7 @@ type Config struct {
 
 	Publish           string
 	ServiceAccountDir string
+	Kubeconfig        string
 	PodinfoDir        string
 	RoleLabel         string
 	ReadinessGate     bool
@@ -112,6 +114,7 @@ const (
 	drainAllowed    = "a duration from 0s to 24h, such as 25s"
 	labelAllowed    = "a label's key, such as podlease.io/role"
 
+	fileAllowed      = "a file that can be read"
 	directoryAllowed = "a directory that can be read"
 )
 
@@ -124,6 +127,7 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 		Name: "service-account-dir", Allowed: directoryAllowed,
 		Usage: "the directory of the credentials for the API server: the files token and ca.crt",
 	})
+	f.String(&c.Kubeconfig, "", settings.Flag{Name: "kubeconfig", Allowed: fileAllowed, Hidden: true})
 	f.String(&c.PodinfoDir, "", settings.Flag{
 		Name: "podinfo-dir", Allowed: directoryAllowed,
 		Usage: "the directory of a downward-API volume with the files annotations and labels; " +
@@ -142,7 +146,7 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 
 func (c *Config) addWorkloadFlags(f *settings.Flags) {
 	f.String(&c.AppHealth, "", settings.Flag{
-		Name: "app-health", Allowed: workload.TargetAllowed,
+		Name: "app-health", Allowed: probe.LocalAllowed,
 		Usage: "the address of the app's health check; " +
 			"while the app is unhealthy, the sidecar releases the lease and does not contend",
 	})
@@ -185,6 +189,7 @@ func (c *Config) parse(f *settings.Flags, args, env []string) error {
 	c.Warnings = warnings
 	for _, complete := range []func(*settings.Flags) error{
 		c.Run.Complete, c.Identity.Complete, c.checkAddresses, c.checkPod, c.checkWorkload, c.checkFencing,
+		c.checkKubeconfig,
 	} {
 		if err := complete(f); err != nil {
 			return err
@@ -288,8 +293,8 @@ func readableDir(path string) bool {
 
 func (c *Config) checkWorkload(f *settings.Flags) error {
 	if f.Given("app-health") {
-		if _, err := workload.ParseTarget(c.AppHealth); err != nil {
-			return f.Reject("app-health", c.AppHealth, workload.TargetAllowed)
+		if _, err := probe.ParseLocal(c.AppHealth, nil); err != nil {
+			return f.Reject("app-health", c.AppHealth, probe.LocalAllowed)
 		}
 	}
 	switch {
@@ -315,5 +320,17 @@ func (c *Config) checkFencing(f *settings.Flags) error {
 	if c.Fencing == FencingKubernetes && c.Identity.PodNamespace == "" {
 		return f.Require("pod-namespace")
 	}
+	return nil
+}
+
+func (c *Config) checkKubeconfig(f *settings.Flags) error {
+	if c.Kubeconfig == "" {
+		return nil
+	}
+	if _, err := os.ReadFile(c.Kubeconfig); err != nil {
+		return f.Reject("kubeconfig", c.Kubeconfig, fileAllowed)
+	}
+	c.Warnings = append(c.Warnings, "--kubeconfig is deprecated: "+
+		"use --service-account-dir, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT")
 	return nil
 }

@@ -25,7 +25,7 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 	if opt.Publish != config.PublishKubernetes {
 		return nil, nil
 	}
-	api, err := apiserver.InCluster(opt.ServiceAccountDir)
+	api, err := newAPI(opt)
 	if err != nil {
 		return nil, err
 	}
@@ -43,13 +43,20 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 	return &kubernetes{publisher: publisher, recorder: recorder}, nil
 }
 
+func newAPI(opt *config.Config) (*apiserver.Client, error) {
+	if opt.Kubeconfig != "" {
+		return apiserver.FromKubeconfig(opt.Kubeconfig)
+	}
+	return apiserver.InCluster(opt.ServiceAccountDir)
+}
+
 // newTokens returns the source of fencing tokens for --fencing=kubernetes. For other values, it
 // returns nil.
 func newTokens(opt *config.Config) (election.TokenSource, error) {
 	if opt.Fencing != config.FencingKubernetes {
 		return nil, nil
 	}
-	api, err := apiserver.InCluster(opt.ServiceAccountDir)
+	api, err := newAPI(opt)
 	if err != nil {
 		return nil, err
 	}

@@ -2,14 +2,17 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"sync"
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
@@ -133,9 +136,13 @@ func newApp(opt *config.Config) (*workload.Health, error) {
 	if opt.AppHealth == "" {
 		return nil, nil
 	}
+	target, err := probe.ParseLocal(opt.AppHealth, nil)
+	if err != nil {
+		return nil, err
+	}
 	return workload.NewHealth(workload.HealthConfig{
-		URL: opt.AppHealth, Interval: opt.AppHealthInterval, Failures: opt.AppHealthFailures,
-	})
+		Check: target.Check, Interval: opt.AppHealthInterval, Failures: opt.AppHealthFailures,
+	}), nil
 }
 
 // event must not block, because the candidate waits for it.
@@ -215,7 +222,8 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 			failed <- err
 		}
 	}
-	status := statusapi.WithStopBudget(statusapi.NewHandler(s.candidate, s.metrics), s.opt.Lease.StopBudget)
+	status := statusapi.WithElector(statusapi.NewHandler(s.candidate, s.metrics), s.candidate, s.name())
+	status = statusapi.WithStopBudget(status, s.opt.Lease.StopBudget)
 	helpers.Go(func() { web(s.status, status) })
 	helpers.Go(func() { web(s.control, statusapi.NewControlHandler(s.candidate, s.candidate, &s.command)) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })
@@ -233,6 +241,12 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 		go s.detector.watch(ctx, s.candidate.Leadership) // the shutdown must not wait for it, because it may hang
 	}
 	return &helpers
+}
+
+// name returns the name of the Pod. Without one, it returns the host name.
+func (s *sidecar) name() string {
+	host, _ := os.Hostname()
+	return cmp.Or(s.opt.Identity.PodName, host, s.opt.Identity.Name)
 }
 
 // close closes the connections that exist. After an error during the start, some do not.

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 )
 
@@ -20,10 +22,7 @@ func run(t *testing.T, cfg workload.HealthConfig) *workload.Health {
 	if cfg.Interval == 0 {
 		cfg.Interval = 20 * time.Millisecond
 	}
-	h, err := workload.NewHealth(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := workload.NewHealth(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -73,7 +72,7 @@ func TestStatuses(t *testing.T) {
 		a := &app{}
 		a.answers(status)
 		server := httptest.NewServer(a)
-		h := run(t, workload.HealthConfig{URL: server.URL + "/healthz"})
+		h := run(t, workload.HealthConfig{Check: check(t, server.URL+"/healthz")})
 		if want {
 			eventually(t, "healthy", func() bool { return healthy(h) })
 		} else {
@@ -87,10 +86,7 @@ func TestStatuses(t *testing.T) {
 }
 
 func TestNotHealthyBeforeTheFirstAnswer(t *testing.T) {
-	h, err := workload.NewHealth(workload.HealthConfig{URL: "tcp://127.0.0.1:1"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := workload.NewHealth(workload.HealthConfig{Check: check(t, "tcp://127.0.0.1:1")})
 	if ok, why := h.Healthy(); ok || why != "starting" {
 		t.Errorf("healthy %v, because %q, want unhealthy, because it is starting", ok, why)
 	}
@@ -104,7 +100,7 @@ func TestUnhealthyAfterConsecutiveFailuresAndHealthyAfterOneSuccess(t *testing.T
 	a.answers(200)
 	server := httptest.NewServer(a)
 	t.Cleanup(server.Close)
-	h := run(t, workload.HealthConfig{URL: server.URL, Failures: 3})
+	h := run(t, workload.HealthConfig{Check: check(t, server.URL), Failures: 3})
 	eventually(t, "healthy", func() bool { return healthy(h) })
 
 	a.answers(500)
@@ -122,7 +118,7 @@ func TestTCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := run(t, workload.HealthConfig{URL: "tcp://" + ln.Addr().String(), Failures: 2})
+	h := run(t, workload.HealthConfig{Check: check(t, "tcp://"+ln.Addr().String()), Failures: 2})
 	eventually(t, "healthy", func() bool { return healthy(h) })
 	if stopped(h) {
 		t.Error("stopped although the app listens")
@@ -140,13 +136,13 @@ func TestTCP(t *testing.T) {
 func TestCertificateIsNotVerified(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(server.Close)
-	h := run(t, workload.HealthConfig{URL: server.URL})
+	h := run(t, workload.HealthConfig{Check: check(t, server.URL)})
 	eventually(t, "healthy", func() bool { return healthy(h) })
 }
 
 func TestStoppedBringsTheNextCheckForward(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	h := run(t, workload.HealthConfig{URL: server.URL, Interval: time.Hour})
+	h := run(t, workload.HealthConfig{Check: check(t, server.URL), Interval: time.Hour})
 	eventually(t, "healthy", func() bool { return healthy(h) })
 	server.Close()
 	eventually(t, "stopped", func() bool { return stopped(h) }) // otherwise the next check is an hour away
@@ -159,7 +155,7 @@ func TestAnAppThatDoesNotAnswerHasNotStopped(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	t.Cleanup(server.Close)
-	h := run(t, workload.HealthConfig{URL: server.URL})
+	h := run(t, workload.HealthConfig{Check: check(t, server.URL)})
 	for range 3 {
 		<-asked
 	}
@@ -187,35 +183,72 @@ func TestRedirects(t *testing.T) {
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 
-	local := run(t, workload.HealthConfig{URL: server.URL + "/local"})
+	local := run(t, workload.HealthConfig{Check: check(t, server.URL+"/local")})
 	eventually(t, "a second request after a redirect", func() bool { return followed.Load() > 1 })
 	if healthy(local) {
 		t.Error("healthy although the target of the redirect is not")
 	}
-	away := run(t, workload.HealthConfig{URL: server.URL + "/away"})
+	away := run(t, workload.HealthConfig{Check: check(t, server.URL+"/away")})
 	eventually(t, "a redirect to another host to count as healthy", func() bool { return healthy(away) })
-	loop := run(t, workload.HealthConfig{URL: server.URL + "/loop"})
+	loop := run(t, workload.HealthConfig{Check: check(t, server.URL+"/loop")})
 	eventually(
 		t, "an error about redirects", func() bool { _, why := loop.Healthy(); return strings.Contains(why, "redirects") },
 	)
 }
 
-func TestTargets(t *testing.T) {
-	for _, good := range []string{
-		"http://127.0.0.1:8080/healthz", "http://localhost", "https://[::1]:8443/x?y=z", "tcp://127.0.0.1:5432",
-		"tcp://localhost:1/",
-	} {
-		if _, err := workload.ParseTarget(good); err != nil {
-			t.Error(err)
-		}
+func check(t *testing.T, address string) func(context.Context) error {
+	t.Helper()
+	target, err := probe.ParseLocal(address, nil)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, bad := range []string{
-		"", "127.0.0.1:80", "http://", "http://10.0.0.1/", "http://example.org/", "http://localhost.example.org/",
-		"http://0.0.0.0/",
-		"tcp://127.0.0.1", "tcp://127.0.0.1:1/path", "ftp://127.0.0.1/", "http://user@127.0.0.1/", "http://127.0.0.1:x/",
+	return target.Check
+}
+
+func TestTheFieldsOfAProbeCount(t *testing.T) {
+	// Each character is one second: + passes or is healthy, - fails or is unhealthy, s passes after 1.5 s.
+	for name, tt := range map[string]struct {
+		spec      probe.Spec
+		app, want string
+	}{
+		"a failure below the threshold":   {probe.Spec{PeriodSeconds: 10, FailureThreshold: 6}, "+----++", "+++++++"},
+		"a failure above the threshold":   {probe.Spec{PeriodSeconds: 2}, "+------+", "+++++--+"},
+		"a success restarts the count":    {probe.Spec{PeriodSeconds: 2}, "+---+---+", "+++++++++"},
+		"a threshold of one":              {probe.Spec{PeriodSeconds: 1, FailureThreshold: 1}, "+-+", "+-+"},
+		"a blip within a long period":     {probe.Spec{FailureThreshold: 1}, "+-+---", "+++++-"},
+		"the success threshold":           {probe.Spec{PeriodSeconds: 2, SuccessThreshold: 2}, "++-++++", "-----++"},
+		"a slow reply within the timeout": {probe.Spec{TimeoutSeconds: 5}, "ssss", "-+++"},
+		"a slow reply after the timeout":  {probe.Spec{}, "ssss", "----"},
+		"huge numbers":                    {probe.Spec{PeriodSeconds: 1 << 30, SuccessThreshold: 1 << 30}, "++", "--"},
 	} {
-		if _, err := workload.ParseTarget(bad); !errors.Is(err, workload.ErrTarget) {
-			t.Errorf("%q: error %v, want ErrTarget", bad, err)
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := run(t, workload.HealthConfig{Interval: time.Second, Check: scripted(tt.app)}.WithProbe(tt.spec))
+				time.Sleep(900 * time.Millisecond)
+				for second, want := range tt.want {
+					if got := healthy(h); got != (want == '+') {
+						t.Errorf("second %d: healthy is %v, want %c", second, got, want)
+					}
+					time.Sleep(time.Second)
+				}
+			})
+		})
+	}
+}
+
+// scripted returns a check with one result for each second.
+func scripted(results string) func(context.Context) error {
+	start := time.Now()
+	return func(ctx context.Context) error {
+		switch results[min(int(time.Since(start).Seconds()), len(results)-1)] {
+		case '-':
+			return errors.New("sick")
+		case 's':
+			select {
+			case <-time.After(1500 * time.Millisecond):
+			case <-ctx.Done():
+			}
 		}
+		return ctx.Err()
 	}
 }
