@@ -155,9 +155,7 @@ func (i *injector) args() []string {
 	if !slices.Contains(q.SecretKeys, "username") {
 		add("username", q.Username)
 	}
-	for _, s := range q.secretFiles() {
-		add(s.flag, secretPath+"/"+s.key)
-	}
+	args = append(args, i.credentialArgs()...)
 	add("cluster-name", i.settings.ClusterName)
 	add("run-id", i.runID)
 	add("app-health", i.appHealth())

@@ -29,39 +29,9 @@ const (
 // safeToEvict lists the volumes that do not stop the cluster autoscaler from removing a node.
 const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
 
-// secretFile is a key of a quorum's Secret, with the flag that gets its path.
-type secretFile struct{ key, flag string }
-
-var secretFlags = []secretFile{
-	{"username", "username-file"},
-	{"password", "password-file"},
-	{"ca.crt", "tls-ca-file"},
-	{"tls.crt", "tls-cert-file"},
-	{"tls.key", "tls-key-file"},
-}
-
-// SecretKeys returns the keys of a quorum's Secret that podlease uses.
-func SecretKeys(data map[string][]byte) []string {
-	var out []string
-	for _, f := range secretFlags {
-		if _, ok := data[f.key]; ok {
-			out = append(out, f.key)
-		}
-	}
-	return out
-}
-
-func (q Quorum) secretFiles() []secretFile {
-	return slices.DeleteFunc(slices.Clone(secretFlags), func(f secretFile) bool {
-		return !slices.Contains(q.SecretKeys, f.key)
-	})
-}
-
 func isPodleaseVolume(name string) bool {
 	return slices.Contains([]string{tokenVolume, infoVolume, secretVolume, toolVolume}, name)
 }
-
-func (i *injector) hasSecret() bool { return len(i.settings.Quorums[i.set.Quorum].secretFiles()) > 0 }
 
 func (i *injector) mounts() []corev1.VolumeMount {
 	out := []corev1.VolumeMount{

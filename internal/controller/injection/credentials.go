@@ -1,0 +1,89 @@
+package injection
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/podlease/podlease/internal/settings/nodes"
+)
+
+// secretFile is a key of a quorum's Secret, with the flag that gets its path. The key counts for
+// all nodes. HOST.key and HOST_PORT.key count for one node.
+type secretFile struct{ key, flag string }
+
+var secretFlags = []secretFile{
+	{"username", "username-file"},
+	{"password", "password-file"},
+	{"ca.crt", "tls-ca-file"},
+	{"tls.crt", "tls-cert-file"},
+	{"tls.key", "tls-key-file"},
+}
+
+// maxNodeKeys bounds the keys of one kind, because the controller caches the keys of Secrets that
+// users create.
+const maxNodeKeys = 32
+
+// SecretKeys returns the keys of a quorum's Secret that podlease uses.
+func SecretKeys(data map[string][]byte) []string {
+	var out []string
+	keys := slices.Sorted(maps.Keys(data))
+	for _, f := range secretFlags {
+		if _, ok := data[f.key]; ok {
+			out = append(out, f.key)
+		}
+		own := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasSuffix(key, "."+f.key) })
+		out = append(out, own[:min(len(own), maxNodeKeys)]...)
+	}
+	return out
+}
+
+// secretArgs returns the sidecar's flags for the quorum's Secret, and the keys that no flag uses.
+func (q Quorum) secretArgs() (args, unused []string) {
+	unused = slices.Clone(q.SecretKeys)
+	use := func(f secretFile, node, key string) {
+		args = append(args, "--"+f.flag+"="+node+secretPath+"/"+key)
+		unused = slices.DeleteFunc(unused, func(other string) bool { return other == key })
+	}
+	list, _ := nodes.ParseList(q.Nodes) // the controller does not start with a wrong list
+	for _, f := range secretFlags {
+		if slices.Contains(q.SecretKeys, f.key) {
+			use(f, "", f.key)
+		}
+		for _, node := range list {
+			if key := q.keyOf(node, f); key != "" {
+				use(f, node.Name+"=", key)
+			}
+		}
+	}
+	return args, unused
+}
+
+// keyOf returns the key with a node's own file, or an empty string.
+func (q Quorum) keyOf(node nodes.Node, f secretFile) string {
+	host, port, err := net.SplitHostPort(node.Endpoint)
+	if err != nil {
+		return "" // a socket
+	}
+	for _, name := range []string{host + ":" + port, host} {
+		want := strings.ReplaceAll(name, ":", "_") + "." + f.key // a key cannot have a colon
+		if i := slices.IndexFunc(q.SecretKeys, func(key string) bool { return strings.EqualFold(key, want) }); i >= 0 {
+			return q.SecretKeys[i]
+		}
+	}
+	return ""
+}
+
+// credentialArgs returns the flags for the quorum's Secret, and warns about a misspelled node.
+func (i *injector) credentialArgs() []string {
+	args, unused := i.settings.Quorums[i.set.Quorum].secretArgs()
+	if len(unused) > 0 {
+		i.warnings = append(i.warnings, fmt.Sprintf("no node of quorum %q uses the key %s of its Secret: "+
+			"begin the key with the HOST or HOST_PORT of a node", i.set.Quorum, unused[0]))
+	}
+	return args
+}
+
+func (i *injector) hasSecret() bool { return len(i.settings.Quorums[i.set.Quorum].SecretKeys) > 0 }
