@@ -71,6 +71,10 @@ test-interop: $(GOTESTSUM) ## Run the tests with other software: containers, oth
 	  python3:python3 node:nodejs java:default-jdk-headless
 	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test interop
 
+.PHONY: test-servers
+test-servers: ## Run the tests of the nodes on the newest Redis and Valkey of conda-forge (needs micromamba)
+	hack/test-servers
+
 .PHONY: envtest
 envtest: $(GOTESTSUM) ## Run the tests on a real API server (the first run may build it: 10 minutes)
 	@hack/packages redis-server:redis-server gcc:gcc
