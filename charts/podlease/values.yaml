@@ -115,7 +115,7 @@ quorums:
 quorumDefaults:
   # -- Your own Redis nodes, as host:port or URL.
   nodes: []
-  # -- Secret in podlease's namespace with any of username, password, ca.crt, tls.crt and tls.key.
+  # -- Secret in podlease's namespace with any of username, password, ca.crt, tls.crt and tls.key. A key such as `HOST.password` or `HOST_PORT.ca.crt` is for one node.
   secretName: ""
   # -- Copy the Secret to the namespaces of injected Pods, as podlease-<name>. With `false`, you create the copies. Deployed nodes need `true`.
   copySecret: true

@@ -86,6 +86,11 @@ app.kubernetes.io/component: controller
 {{- if kindIs "invalid" $enabled -}}
 {{- $enabled = and (eq $name "default") (not $q.nodes) -}}
 {{- end -}}
+{{- range $i, $node := $q.nodes -}}
+{{- if regexMatch `(?im):.*@|pass\w*=|\?.*=|^[\w.-]+:\d+:` (regexReplaceAll `\w+://` $node "\n") -}}
+{{- fail (printf "quorums.%s.nodes[%d]: the address has a password or options: remove them, and put the password into the Secret of secretName" $name $i) -}}
+{{- end -}}
+{{- end -}}
 {{- if and $enabled $q.nodes -}}
 {{- fail (printf "quorums.%s: give either nodes or deploy.enabled=true, not both" $name) -}}
 {{- end -}}
