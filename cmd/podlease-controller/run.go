@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/podlease/podlease/internal/controller/app"
+	"github.com/podlease/podlease/internal/controller/config"
 	"github.com/podlease/podlease/internal/settings"
 )
 
@@ -19,7 +21,7 @@ const (
 	exitUsage = 2 // wrong settings
 )
 
-const program = "podlease-controller"
+const program = config.Program
 
 // version is the release. The linker sets it in a release build.
 var version = ""
@@ -41,8 +43,8 @@ func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int 
 }
 
 func dispatch(ctx context.Context, args, env []string, stdout, stderr io.Writer) error {
-	opt, flags := newOptions()
-	err := opt.parse(flags, args, env)
+	opt, flags := config.NewOptions()
+	err := opt.Parse(flags, args, env)
 	switch {
 	case errors.Is(err, settings.ErrHelp):
 		writeHelp(stdout, flags)
@@ -54,7 +56,7 @@ func dispatch(ctx context.Context, args, env []string, stdout, stderr io.Writer)
 	case err != nil:
 		return err
 	}
-	return serve(ctx, opt, opt.logging.Logger(stderr))
+	return app.Run(ctx, opt, buildVersion(), opt.Logging.Logger(stderr))
 }
 
 // buildVersion returns the version of a release build. For other builds, it returns the version

@@ -28,7 +28,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 	"sigs.k8s.io/yaml"
 
-	"github.com/podlease/podlease/internal/controller/reconcilers"
+	"github.com/podlease/podlease/internal/controller/audits"
 	"github.com/podlease/podlease/internal/controller/webhook"
 	"github.com/podlease/podlease/internal/controller/webhook/certificates"
 	"github.com/podlease/podlease/internal/testkit/child"
@@ -91,8 +91,8 @@ func controllerMetrics(t *testing.T) target {
 		Lifetimes: certificates.DefaultLifetimes, Log: logr.Discard(),
 	}
 	keeper.Register(registry)
-	(&reconcilers.MissingSidecars{}).Register(registry)
-	(&reconcilers.NodeLists{}).Register(registry)
+	(&audits.MissingSidecars{}).Register(registry)
+	(&audits.NodeLists{}).Register(registry)
 	go func() { _ = keeper.Start(t.Context()) }()
 	pod := admission.Request{AdmissionRequest: admissionv1.AdmissionRequest{
 		Operation: admissionv1.Create, Object: runtime.RawExtension{Raw: []byte("{}")},

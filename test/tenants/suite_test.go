@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/podlease/podlease/internal/controller/reconcilers"
 	"github.com/podlease/podlease/internal/controller/redisusers"
+	"github.com/podlease/podlease/internal/controller/tenants"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -53,7 +53,7 @@ type quorum struct {
 	ca      *redistest.CA // of nodes with TLS, else nil
 	servers []*redistest.Server
 
-	users *reconcilers.RedisUsers // of the running controller
+	users *tenants.RedisUsers // of the running controller
 	stop  func()
 }
 
@@ -79,7 +79,7 @@ func startQuorum(ctx context.Context, q *quorum, options ...redistest.Option) *q
 func (q *quorum) startController(grace time.Duration) {
 	GinkgoHelper()
 	q.stop()
-	options := reconcilers.RedisUsersOptions{
+	options := tenants.RedisUsersOptions{
 		Quorum: "default", Client: q.secrets, Locks: q.locks, Grace: grace, Log: GinkgoLogr,
 		Secret: types.NamespacedName{Namespace: system, Name: "redis"},
 		ACL:    types.NamespacedName{Namespace: system, Name: "redis-acl"},
@@ -92,14 +92,14 @@ func (q *quorum) startController(grace time.Duration) {
 		Expect(err).NotTo(HaveOccurred())
 		options.Nodes = append(options.Nodes, node)
 	}
-	q.users = reconcilers.NewRedisUsers(options, prometheus.NewRegistry())
+	q.users = tenants.NewRedisUsers(options, prometheus.NewRegistry())
 	ctx, cancel := context.WithCancel(logr.NewContext(context.Background(), GinkgoLogr))
 	ended := make(chan struct{})
-	go func(users *reconcilers.RedisUsers) {
+	go func(users *tenants.RedisUsers) {
 		defer close(ended)
 		_ = users.Start(ctx)
 	}(q.users)
-	go func(users *reconcilers.RedisUsers) {
+	go func(users *tenants.RedisUsers) {
 		for {
 			select {
 			case <-users.Changed():

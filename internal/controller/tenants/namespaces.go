@@ -1,4 +1,4 @@
-package reconcilers
+package tenants
 
 import (
 	"context"
@@ -29,6 +29,7 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
 // managedBy marks the objects that podlease may change.
@@ -225,7 +226,7 @@ func soonest(a, b time.Duration) time.Duration {
 // the object, a watch starts the next reconciliation.
 func (n *Namespaces) report(pods []injectedPod, missing *MissingError) {
 	for _, pod := range pods {
-		if !finished(pod.Pod) && pod.DeletionTimestamp == nil {
+		if !podcache.Finished(pod.Pod) && pod.DeletionTimestamp == nil {
 			n.Events.Eventf(pod.Pod, nil, corev1.EventTypeWarning, "ObjectMissing", "Prepare",
 				"For the sidecar, %s", missing)
 		}
@@ -234,6 +235,7 @@ func (n *Namespaces) report(pods []injectedPod, missing *MissingError) {
 		"reason", missing.Error())
 }
 
-func ownLabels() map[string]string {
+// OwnLabels returns the labels of the objects that the controller creates.
+func OwnLabels() map[string]string {
 	return map[string]string{managedBy: managedByValue, "app.kubernetes.io/part-of": "podlease"}
 }

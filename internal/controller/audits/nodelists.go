@@ -1,9 +1,8 @@
-package reconcilers
+package audits
 
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/go-logr/logr"
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
 // NodeLists reports running Pods whose list of Redis nodes differs from the installed list by more
@@ -64,7 +64,7 @@ func (n *NodeLists) check(ctx context.Context) error {
 func (n *NodeLists) differsTooMuch(pod *corev1.Pod) bool {
 	status, ok := injection.ReadStatus(pod.Annotations)
 	installed, known := n.Quorums[status.Quorum]
-	return ok && known && !finished(pod) && injection.NodeListsDiffer(nodesOf(pod), installed)
+	return ok && known && !podcache.Finished(pod) && injection.NodeListsDiffer(podcache.RedisNodes(pod), installed)
 }
 
 // report records one event for each Pod, and logs one line for all new ones. It forgets Pods that
@@ -82,29 +82,12 @@ func (n *NodeLists) report(found []*corev1.Pod) {
 		n.Events.Eventf(pod, nil, corev1.EventTypeWarning, "NodeListJump", "Compare",
 			"The Pod uses %d Redis nodes of quorum %q, but %d are installed. The lists differ by more than one node, "+
 				"so two Pods could be active: install a list that differs from both by one node, and restart the workload",
-			len(nodesOf(pod)), status.Quorum, len(n.Quorums[status.Quorum]))
+			len(podcache.RedisNodes(pod)), status.Quorum, len(n.Quorums[status.Quorum]))
 	}
 	n.reported = reported
 	if example != nil {
 		n.Log.Info("lists of Redis nodes differ by more than one node", "pods", len(found), "namespace",
 			example.Namespace,
-			"pod", example.Name, "podNodes", nodesOf(example))
+			"pod", example.Name, "podNodes", podcache.RedisNodes(example))
 	}
-}
-
-const redisFlag = "--redis="
-
-// nodesOf returns the list of Redis nodes in the flags of a Pod's sidecar, or nil.
-func nodesOf(pod *corev1.Pod) []string {
-	for _, c := range pod.Spec.InitContainers {
-		if c.Name != injection.ContainerName {
-			continue
-		}
-		for _, arg := range c.Args {
-			if list, ok := strings.CutPrefix(arg, redisFlag); ok {
-				return strings.Split(list, ",")
-			}
-		}
-	}
-	return nil
 }

@@ -1,6 +1,8 @@
-package main
+package config
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestRoleLabelNeedsItsOwnDomain(t *testing.T) {
 	for label, allowed := range map[string]bool{

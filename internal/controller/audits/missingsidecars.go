@@ -1,4 +1,4 @@
-package reconcilers
+package audits
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
 const (
@@ -53,22 +54,6 @@ func (m *MissingSidecars) Start(ctx context.Context) error {
 	return nil
 }
 
-// everyMinute calls check now and every minute until ctx ends. It logs errors with the message.
-func everyMinute(ctx context.Context, log logr.Logger, message string, check func(context.Context) error) {
-	tick := time.NewTicker(time.Minute)
-	defer tick.Stop()
-	for {
-		if err := check(ctx); err != nil && ctx.Err() == nil {
-			log.Error(err, message)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
-}
-
 func (m *MissingSidecars) check(ctx context.Context) error {
 	found, err := m.removed(ctx)
 	if err != nil {
@@ -92,7 +77,7 @@ func (m *MissingSidecars) removed(ctx context.Context) ([]*metav1.ObjectMeta, er
 	}
 	var out []*metav1.ObjectMeta
 	for i := range pods.Items {
-		if p := &pods.Items[i]; !hasSidecar(p) && !finished(p) && p.DeletionTimestamp == nil {
+		if p := &pods.Items[i]; !podcache.HasSidecar(p) && !podcache.Finished(p) && p.DeletionTimestamp == nil {
 			out = append(out, &p.ObjectMeta)
 		}
 	}

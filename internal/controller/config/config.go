@@ -1,11 +1,12 @@
-package main
+// Package config reads and checks the flags and the configuration file of the controller.
+package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,18 +20,19 @@ import (
 	"github.com/podlease/podlease/internal/controller/injection"
 )
 
-// config is the content of the file that the chart creates from its values.
-type config struct {
-	ClusterName         string                  `json:"clusterName"`
-	RoleLabel           string                  `json:"roleLabel"`
-	ManageRBAC          bool                    `json:"manageRBAC"`
-	CrossNamespaceLocks bool                    `json:"crossNamespaceLocks"`
-	Sidecar             sidecarConfig           `json:"sidecar"`
-	Quorums             map[string]quorumConfig `json:"quorums"`
-	Webhook             webhookConfig           `json:"webhook"`
+// File is the content of the file that the chart creates from its values.
+type File struct {
+	ClusterName         string            `json:"clusterName"`
+	RoleLabel           string            `json:"roleLabel"`
+	ManageRBAC          bool              `json:"manageRBAC"`
+	CrossNamespaceLocks bool              `json:"crossNamespaceLocks"`
+	Sidecar             Sidecar           `json:"sidecar"`
+	Quorums             map[string]Quorum `json:"quorums"`
+	Webhook             Webhook           `json:"webhook"`
 }
 
-type sidecarConfig struct {
+// Sidecar describes the containers that the webhook injects.
+type Sidecar struct {
 	Image      string            `json:"image"`
 	ToolImage  string            `json:"toolImage"`
 	PullPolicy corev1.PullPolicy `json:"pullPolicy"`
@@ -39,7 +41,8 @@ type sidecarConfig struct {
 	Defaults map[string]string `json:"defaults"`
 }
 
-type quorumConfig struct {
+// Quorum describes one named group of Redis nodes.
+type Quorum struct {
 	// Namespaces selects the namespaces that may use the quorum. Nil selects all namespaces.
 	Namespaces *metav1.LabelSelector `json:"namespaces"`
 
@@ -53,15 +56,17 @@ type quorumConfig struct {
 	// empty if the chart deploys no nodes. If it is set, the controller creates both Secrets.
 	ACLSecretName string `json:"aclSecretName"`
 	// Certificate is set if the deployed nodes use TLS. The controller issues it.
-	Certificate *certificateConfig `json:"certificate"`
+	Certificate *Certificate `json:"certificate"`
 }
 
-type certificateConfig struct {
+// Certificate describes the certificate of deployed Redis nodes.
+type Certificate struct {
 	SecretName string   `json:"secretName"`
 	DNSNames   []string `json:"dnsNames"`
 }
 
-type webhookConfig struct {
+// Webhook describes the webhook configurations and their certificate.
+type Webhook struct {
 	// Configuration is the name that the mutating and the validating webhook configuration share.
 	Configuration string   `json:"configuration"`
 	SecretName    string   `json:"secretName"`
@@ -69,8 +74,8 @@ type webhookConfig struct {
 	DNSNames      []string `json:"dnsNames"`
 }
 
-func readConfig(path string) (config, error) {
-	var c config
+func readFile(path string) (File, error) {
+	var c File
 	raw, err := os.ReadFile(path) //nolint:gosec // the flag --config names the file
 	if err != nil {
 		return c, err
@@ -78,17 +83,18 @@ func readConfig(path string) (config, error) {
 	if err := yaml.UnmarshalStrict(raw, &c); err != nil {
 		return c, err
 	}
+	c.RoleLabel = cmp.Or(c.RoleLabel, annotations.Role)
 	return c, c.check()
 }
 
-func (c *config) check() error {
+func (c *File) check() error {
 	if c.Sidecar.Image == "" || c.Sidecar.ToolImage == "" {
 		return errors.New("sidecar.image and sidecar.toolImage must be set")
 	}
 	if c.Webhook.SecretName == "" || len(c.Webhook.DNSNames) == 0 {
 		return errors.New("webhook.secretName and webhook.dnsNames must be set")
 	}
-	if c.RoleLabel != "" && !hasOwnDomain(c.RoleLabel) {
+	if !hasOwnDomain(c.RoleLabel) {
 		return fmt.Errorf("roleLabel: %q must be a label key with a domain that does not belong to Kubernetes, such as "+
 			"podlease.io/role", c.RoleLabel)
 	}
@@ -97,7 +103,7 @@ func (c *config) check() error {
 			return fmt.Errorf("quorums.%s.%w", name, err)
 		}
 	}
-	_, err := c.settings(false)
+	_, err := c.Settings("", false)
 	return err
 }
 
@@ -105,26 +111,26 @@ func (c *config) check() error {
 var literalPrefix = regexp.MustCompile(`^[A-Za-z0-9._:/-]{0,200}$`)
 
 // check returns an error that begins with the name of the invalid field.
-func (q *quorumConfig) check() error {
+func (q *Quorum) check() error {
 	switch {
 	case len(q.Nodes) == 0:
 		return errors.New("nodes must not be empty")
 	case !literalPrefix.MatchString(q.KeyPrefix):
 		return fmt.Errorf("keyPrefix: %q must have at most 200 characters, only A-Z a-z 0-9 . _ : / -", q.KeyPrefix)
-	case q.deployed() && (q.SecretName == "" || !q.CopySecret):
+	case q.Deployed() && (q.SecretName == "" || !q.CopySecret):
 		return errors.New("aclSecretName requires secretName and copySecret")
 	}
-	if _, err := q.selector(); err != nil {
+	if _, err := q.Selector(); err != nil {
 		return fmt.Errorf("namespaces: %w", err)
 	}
 	return nil
 }
 
-// deployed reports whether podlease deploys the nodes, and therefore manages their users.
-func (q *quorumConfig) deployed() bool { return q.ACLSecretName != "" }
+// Deployed reports whether podlease deploys the nodes, and therefore manages their users.
+func (q *Quorum) Deployed() bool { return q.ACLSecretName != "" }
 
-// selector returns nil if all namespaces may use the quorum.
-func (q *quorumConfig) selector() (labels.Selector, error) {
+// Selector returns nil if all namespaces may use the quorum.
+func (q *Quorum) Selector() (labels.Selector, error) {
 	if q.Namespaces == nil {
 		return nil, nil
 	}
@@ -144,8 +150,8 @@ func hasOwnDomain(label string) bool {
 		len(validation.IsQualifiedName(label)) == 0
 }
 
-// settings returns the settings for the injection of sidecars.
-func (c *config) settings(restartAllContainers bool) (injection.Settings, error) {
+// Settings returns the settings for the injection of sidecars. version is the controller's.
+func (c *File) Settings(version string, restartAllContainers bool) (injection.Settings, error) {
 	defaults, err := annotations.ChartDefaults(c.Sidecar.Defaults)
 	if err != nil {
 		return injection.Settings{}, err
@@ -155,14 +161,14 @@ func (c *config) settings(restartAllContainers bool) (injection.Settings, error)
 			Defaults:             defaults,
 			CrossNamespaceLocks:  c.CrossNamespaceLocks,
 			RestartAllContainers: restartAllContainers,
-			RoleLabel:            c.roleLabel(),
+			RoleLabel:            c.RoleLabel,
 		},
 		Image:       c.Sidecar.Image,
 		ToolImage:   c.Sidecar.ToolImage,
 		PullPolicy:  c.Sidecar.PullPolicy,
 		ClusterName: c.ClusterName,
 		Quorums:     map[string]injection.Quorum{},
-		Version:     buildVersion(),
+		Version:     version,
 	}
 	for name, q := range c.Quorums {
 		s.Quorums[name] = injection.Quorum{Nodes: q.Nodes, KeyPrefix: q.KeyPrefix, Username: q.Username}
@@ -178,8 +184,8 @@ func (c *config) settings(restartAllContainers bool) (injection.Settings, error)
 	return s, nil
 }
 
-// nodeLists returns the list of Redis nodes of each quorum.
-func (c *config) nodeLists() map[string][]string {
+// NodeLists returns the list of Redis nodes of each quorum.
+func (c *File) NodeLists() map[string][]string {
 	out := map[string][]string{}
 	for name, q := range c.Quorums {
 		out[name] = q.Nodes
@@ -187,18 +193,6 @@ func (c *config) nodeLists() map[string][]string {
 	return out
 }
 
-func (c *config) roleLabel() string {
-	if c.RoleLabel == "" {
-		return annotations.Role
-	}
-	return c.RoleLabel
-}
-
-// hasSecret reports whether Pods mount a Secret. The controller copies that Secret, or users create
+// HasSecret reports whether Pods mount a Secret. The controller copies that Secret, or users create
 // it.
-func (q quorumConfig) hasSecret() bool { return q.SecretName != "" || !q.CopySecret }
-
-func isPort(s string) bool {
-	_, err := strconv.ParseUint(s, 10, 16)
-	return err == nil
-}
+func (q *Quorum) HasSecret() bool { return q.SecretName != "" || !q.CopySecret }

@@ -1,4 +1,4 @@
-package reconcilers
+package roles
 
 import (
 	"slices"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
 // candidate is a Pod that competes for a lock, with the facts that decide whether it should be
@@ -27,7 +28,7 @@ type candidate struct {
 func newCandidate(pod *corev1.Pod, roleLabel string) candidate {
 	return candidate{
 		Pod: pod, workload: workloadOf(pod), revision: revision(pod), app: appOf(pod),
-		alive:  pod.DeletionTimestamp == nil && !finished(pod),
+		alive:  pod.DeletionTimestamp == nil && !podcache.Finished(pod),
 		active: pod.Labels[roleLabel] == annotations.RoleActive,
 	}
 }

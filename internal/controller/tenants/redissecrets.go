@@ -1,4 +1,4 @@
-package reconcilers
+package tenants
 
 import (
 	"bytes"
@@ -144,7 +144,7 @@ func (u *RedisUsers) writeFile(ctx context.Context, users redisusers.Users) (int
 func (u *RedisUsers) write(ctx context.Context, key types.NamespacedName, version string,
 	data map[string][]byte) (string, error) {
 	secret := &corev1.Secret{Data: data, ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name,
-		ResourceVersion: version, Labels: ownLabels()}}
+		ResourceVersion: version, Labels: OwnLabels()}}
 	var err error
 	if version == "" {
 		err = u.Client.Create(ctx, secret)

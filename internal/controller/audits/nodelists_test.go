@@ -1,4 +1,4 @@
-package reconcilers
+package audits
 
 import (
 	"strings"
@@ -8,11 +8,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
 // cached returns a client with the Pods in the form in which the cache stores them.
@@ -20,7 +23,7 @@ func cached(t *testing.T, pods ...*corev1.Pod) client.Client {
 	t.Helper()
 	b := fake.NewClientBuilder()
 	for _, pod := range pods {
-		trimmed, err := TrimPod(annotations.Role)(pod)
+		trimmed, err := podcache.Trim(annotations.Role)(pod)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,12 +32,14 @@ func cached(t *testing.T, pods ...*corev1.Pod) client.Client {
 	return b.Build()
 }
 
-// using gives a Pod a sidecar with a list of Redis nodes.
-func using(quorum, nodes string) func(*corev1.Pod) {
-	return func(p *corev1.Pod) {
-		p.Annotations[annotations.Status] = `{"lock":"shop/x","quorum":"` + quorum + `"}`
-		p.Spec.InitContainers = []corev1.Container{{Name: "podlease",
-			Args: []string{"--lock=shop/x", "--redis=" + nodes, "--native-sidecar"}}}
+// podUsing returns a Pod whose sidecar has a list of Redis nodes.
+func podUsing(name, quorum, nodes string, phase corev1.PodPhase) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name),
+			Annotations: map[string]string{annotations.Status: `{"lock":"shop/x","quorum":"` + quorum + `"}`}},
+		Spec: corev1.PodSpec{InitContainers: []corev1.Container{{Name: "podlease",
+			Args: []string{"--lock=shop/x", "--redis=" + nodes, "--native-sidecar"}}}},
+		Status: corev1.PodStatus{Phase: phase},
 	}
 }
 
@@ -54,14 +59,14 @@ func TestNodeListsReportsAPodWithTwoOrMoreOtherNodes(t *testing.T) {
 		"an older sidecar's list": {"", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pod := podNamed("x", using("default", c.nodes))
+			pod := podUsing("x", "default", c.nodes, corev1.PodRunning)
 			if c.nodes == "" {
 				pod.Spec.InitContainers[0].Args = nil
 			}
 			recorder := events.NewFakeRecorder(10)
 			n := &NodeLists{
-				Cached: cached(t, pod, podNamed("other-quorum", using("elsewhere", "z:1")),
-					podNamed("over", using("default", "z:1"), phase(corev1.PodSucceeded))),
+				Cached: cached(t, pod, podUsing("other-quorum", "elsewhere", "z:1", corev1.PodRunning),
+					podUsing("over", "default", "z:1", corev1.PodSucceeded)),
 				Quorums: map[string][]string{"default": {"a:1", "b:1", "c:1"}}, Events: recorder, Log: logr.Discard(),
 			}
 			n.Register(prometheus.NewRegistry())

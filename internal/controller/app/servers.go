@@ -1,4 +1,4 @@
-package main
+package app
 
 import (
 	"context"
@@ -41,11 +41,11 @@ func (a *app) addServers() error {
 	metricsMux := http.NewServeMux()
 	metricsMux.Handle("/metrics", promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
 	return errors.Join(
-		a.addServer("webhook", a.webhookListen, hooks, &tls.Config{
+		a.addServer("webhook", a.WebhookListen, hooks, &tls.Config{
 			MinVersion: tls.VersionTLS13, GetCertificate: a.keeper.GetCertificate,
 		}),
-		a.addServer("health", a.healthListen, a.health(), nil),
-		a.addServer("metrics", a.metricsListen, metricsMux, nil),
+		a.addServer("health", a.HealthListen, a.health(), nil),
+		a.addServer("metrics", a.MetricsListen, metricsMux, nil),
 	)
 }
 
@@ -77,7 +77,7 @@ func (a *app) webhooks() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings, err := a.config.settings(restart)
+	settings, err := a.File.Settings(a.version, restart)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package reconcilers
+package roles
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package reconcilers
+package tenants
 
 import (
 	"context"
@@ -90,7 +90,7 @@ func (n *Namespaces) writeBinding(ctx context.Context, key types.NamespacedName,
 	case exists:
 		err = n.Client.Update(ctx, binding)
 	default:
-		binding.ObjectMeta = metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Labels: ownLabels()}
+		binding.ObjectMeta = metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Labels: OwnLabels()}
 		binding.RoleRef = rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: key.Name}
 		err = n.Client.Create(ctx, binding)
 	}

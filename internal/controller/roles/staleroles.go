@@ -1,4 +1,4 @@
-package reconcilers
+package roles
 
 import (
 	"context"
@@ -15,7 +15,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
+
+// deletionCostActive is the deletion cost that an active sidecar sets. Pod templates do not use it.
+const deletionCostActive = "2147483647"
 
 // StaleRoles sets the role label of a Pod to standby if another Pod is active with a higher token.
 // The Pod's sidecar normally does this, but it may have crashed, or it cannot reach the API server.
@@ -60,7 +64,7 @@ func stale(pods []*corev1.Pod, roleLabel string) []*corev1.Pod {
 	for _, pod := range pods {
 		switch {
 		case pod.Labels[roleLabel] != annotations.RoleActive:
-		case finished(pod):
+		case podcache.Finished(pod):
 			out = append(out, pod)
 		default:
 			active = append(active, pod)
@@ -92,8 +96,8 @@ func (s *StaleRoles) clear(ctx context.Context, pod *corev1.Pod) error {
 		annotations: map[string]any{annotations.FencingToken: nil, annotations.ActiveSince: nil},
 		sameVersion: true,
 	}
-	if pod.Annotations[deletionCost] == deletionCostActive {
-		c.annotations[deletionCost] = nil
+	if pod.Annotations[corev1.PodDeletionCost] == deletionCostActive {
+		c.annotations[corev1.PodDeletionCost] = nil
 	}
 	err := patchPod(ctx, s.Client, pod, c)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {

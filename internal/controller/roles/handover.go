@@ -1,4 +1,4 @@
-package reconcilers
+package roles
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
 // Handover moves the active role away from a Pod whose app container does not run, and to a new
@@ -147,7 +148,7 @@ func conditionChange(pod *corev1.Pod, wanted map[types.UID]corev1.PodCondition) 
 func (h *Handover) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map[string]string, error) {
 	byWorkload := map[string][]*corev1.Pod{}
 	for _, pod := range pods {
-		if revision(pod) != "" && !finished(pod) && (readyWhenActive(pod) || waitsForCommand(pod)) {
+		if revision(pod) != "" && !podcache.Finished(pod) && (readyWhenActive(pod) || waitsForCommand(pod)) {
 			byWorkload[workloadOf(pod)] = append(byWorkload[workloadOf(pod)], pod)
 		}
 	}

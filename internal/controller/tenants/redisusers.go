@@ -1,4 +1,4 @@
-package reconcilers
+package tenants
 
 import (
 	"context"

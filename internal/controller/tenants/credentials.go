@@ -1,4 +1,4 @@
-package reconcilers
+package tenants
 
 import (
 	"bytes"
@@ -168,7 +168,7 @@ func (n *Namespaces) writeSecret(ctx context.Context, namespace, quorum string) 
 		}
 	}
 	secret := &corev1.Secret{Data: data, Type: corev1.SecretTypeOpaque, ObjectMeta: metav1.ObjectMeta{
-		Namespace: key.Namespace, Name: key.Name, ResourceVersion: current.ResourceVersion, Labels: ownLabels(),
+		Namespace: key.Namespace, Name: key.Name, ResourceVersion: current.ResourceVersion, Labels: OwnLabels(),
 	}}
 	if exists {
 		err = n.Client.Update(ctx, secret)

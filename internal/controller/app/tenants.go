@@ -1,0 +1,85 @@
+package app
+
+import (
+	"cmp"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
+
+	"github.com/podlease/podlease/internal/controller/config"
+	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/redisusers"
+	"github.com/podlease/podlease/internal/controller/tenants"
+	"github.com/podlease/podlease/internal/controller/webhook/certificates"
+)
+
+func (a *app) addNamespaces() error {
+	a.namespaces = &tenants.Namespaces{
+		Client: a.manager.GetClient(), Live: a.live, ManageRBAC: a.File.ManageRBAC,
+		Bindings: map[string]cache.Cache{}, Quorums: map[string]tenants.Quorum{},
+		Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("namespaces"),
+	}
+	a.caches = append(a.caches, kindCache{a.manager.GetCache(), &corev1.Namespace{}})
+	var err error
+	for _, role := range []string{tenants.SidecarRole, tenants.LeasesRole} {
+		a.namespaces.Bindings[role], err = a.cacheOf(&rbacv1.RoleBinding{}, "", role,
+			cache.TransformStripManagedFields())
+		if err != nil {
+			return err
+		}
+	}
+	for name, q := range a.File.Quorums {
+		if a.namespaces.Quorums[name], err = a.newQuorum(name, q); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *app) newQuorum(name string, c config.Quorum) (q tenants.Quorum, err error) {
+	if q.Namespaces, err = c.Selector(); err != nil || !c.HasSecret() {
+		return q, err
+	}
+	q.Copies, err = a.cacheOf(&corev1.Secret{}, "", injection.SecretName(name), tenants.TrimSecret)
+	if err != nil {
+		return q, err
+	}
+	switch {
+	case c.Deployed():
+		q.Users, err = a.newUsers(name, c)
+	case c.CopySecret:
+		q.Source = types.NamespacedName{Namespace: a.Namespace, Name: c.SecretName}
+		q.Sources, err = a.cacheOf(&corev1.Secret{}, a.Namespace, c.SecretName, cache.TransformStripManagedFields())
+	}
+	return q, err
+}
+
+// newUsers returns the users of a quorum that podlease deploys. One replica of the controller
+// maintains them.
+func (a *app) newUsers(name string, c config.Quorum) (*tenants.RedisUsers, error) {
+	options := tenants.RedisUsersOptions{
+		Quorum: name, Client: a.live, Grace: a.GracePeriod, Log: a.log.WithName("redis-users"),
+		Secret: types.NamespacedName{Namespace: a.Namespace, Name: c.SecretName},
+		ACL:    types.NamespacedName{Namespace: a.Namespace, Name: c.ACLSecretName},
+		Locks:  redisusers.Locks{Prefix: cmp.Or(c.KeyPrefix, redisusers.DefaultPrefix), Shared: a.File.CrossNamespaceLocks},
+	}
+	if c.Certificate != nil {
+		options.Authorities = (&certificates.Keeper{
+			Client: a.live, Secret: types.NamespacedName{Namespace: a.Namespace, Name: c.Certificate.SecretName},
+			Labels: tenants.OwnLabels(), Names: c.Certificate.DNSNames, Lifetimes: certificates.RedisLifetimes,
+			Log: a.log.WithName("certificates"),
+		}).Issue
+	}
+	for _, address := range c.Nodes {
+		node, err := redisusers.NewNode(address)
+		if err != nil {
+			return nil, err
+		}
+		options.Nodes = append(options.Nodes, node)
+	}
+	users := tenants.NewRedisUsers(options, metrics.Registry)
+	return users, a.manager.Add(users)
+}

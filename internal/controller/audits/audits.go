@@ -1,0 +1,25 @@
+// Package audits reports unsafe states of the cluster with events and metrics. It changes nothing.
+package audits
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-logr/logr"
+)
+
+// everyMinute calls check now and every minute until ctx ends. It logs errors with the message.
+func everyMinute(ctx context.Context, log logr.Logger, message string, check func(context.Context) error) {
+	tick := time.NewTicker(time.Minute)
+	defer tick.Stop()
+	for {
+		if err := check(ctx); err != nil && ctx.Err() == nil {
+			log.Error(err, message)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
