@@ -116,7 +116,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		// podlease exec reports when its command has ended, even if only this container restarts.
 		NativeSidecar: s.opt.NativeSidecar && !s.opt.RequireCommand, DrainTimeout: s.opt.DrainTimeout,
 		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.metrics.ObserveDemotion,
-		Log: s.log,
+		Commands: &s.command, Log: s.log,
 	}
 	switch {
 	case s.opt.RequireCommand:
