@@ -12,6 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
 	"github.com/podlease/podlease/internal/controller/podcache"
+	"github.com/podlease/podlease/internal/exit"
 )
 
 // candidate is a Pod that competes for a lock, with the facts that decide whether it should be
@@ -121,8 +122,15 @@ func sidecarStatus(pod *corev1.Pod) corev1.ContainerStatus {
 
 // activeSince returns when the Pod's term began, or zero if that is unknown.
 func (c candidate) activeSince() time.Time {
-	t, err := time.Parse(time.RFC3339, c.Annotations[annotations.ActiveSince])
-	if err != nil || !c.active {
+	if !c.active {
+		return time.Time{}
+	}
+	return termStart(c.Pod)
+}
+
+func termStart(pod *corev1.Pod) time.Time {
+	t, err := time.Parse(time.RFC3339, pod.Annotations[annotations.ActiveSince])
+	if err != nil {
 		return time.Time{}
 	}
 	return t
@@ -160,12 +168,8 @@ func appOf(pod *corev1.Pod) (a appState) {
 	return a
 }
 
-// exitNoLease is the exit code of podlease exec if the lease was not available. In this case, the
-// command did not run.
-const exitNoLease = 75
-
 func (a appState) succeeded() bool { return a.ended != nil && a.ended.ExitCode == 0 }
 
 func (a appState) failed() bool {
-	return a.ended != nil && a.ended.ExitCode != 0 && a.ended.ExitCode != exitNoLease
+	return a.ended != nil && a.ended.ExitCode != 0 && a.ended.ExitCode != exit.GaveUp
 }

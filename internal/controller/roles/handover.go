@@ -39,20 +39,12 @@ type Handover struct {
 // SetupWithManager registers the controller.
 func (h *Handover) SetupWithManager(mgr ctrl.Manager) error {
 	return builder.TypedControllerManagedBy[election](mgr).Named("handover").
-		Watches(&corev1.Pod{}, handler.TypedEnqueueRequestsFromMapFunc(electionsOf(lockOf))).
+		Watches(&corev1.Pod{}, handler.TypedEnqueueRequestsFromMapFunc(electionsOf)).
 		Complete(reconcile.TypedFunc[election](h.reconcile))
 }
 
-// lockOf is like electionOf, but ignores the source of fencing tokens, because a rollout may change
-// it.
-func lockOf(pod *corev1.Pod) (election, bool) {
-	e, ok := electionOf(pod)
-	e.fencing = ""
-	return e, ok
-}
-
 func (h *Handover) reconcile(ctx context.Context, e election) (ctrl.Result, error) {
-	pods, err := podsOf(ctx, h.Client, e, lockOf)
+	pods, err := podsOf(ctx, h.Client, e)
 	if err != nil {
 		return ctrl.Result{}, err
 	}

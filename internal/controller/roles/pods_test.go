@@ -78,7 +78,7 @@ func TestTrimPodKeepsTheFieldsThatControllersRead(t *testing.T) {
 		t.Error("the Pod itself was changed")
 	}
 	e, ok := electionOf(got)
-	if !ok || e != (election{"shop", "shop/a", "default", "redis"}) ||
+	if !ok || e != (election{"shop", "shop/a", "default"}) ||
 		!newCandidate(got, annotations.Role).canTakeOver() || token(got) != 5 || revision(got) != "orders-r1" ||
 		!podcache.HasSidecar(got) {
 		t.Errorf("election %+v of %+v", e, got)

@@ -3,6 +3,7 @@ package roles
 import (
 	"slices"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -18,10 +19,24 @@ func podNames(pods []*corev1.Pod) []string {
 }
 
 func TestStale(t *testing.T) {
+	earlier, later := podNamed("a", activeFor(time.Hour)), podNamed("b", activeFor(time.Second))
 	for name, c := range map[string]struct {
-		pods []*corev1.Pod
-		want []string
+		pods    []*corev1.Pod
+		doubted term
+		want    []string
 	}{
+		"fencing is off": {pods: []*corev1.Pod{earlier, later}, want: []string{"a"}},
+		"a rollout turns fencing on": {pods: []*corev1.Pod{earlier, podNamed("b", activeFor(time.Second), active("7"))},
+			want: []string{"a"}},
+		"a rollout changes the source of tokens": {want: []string{"a"}, pods: []*corev1.Pod{
+			podNamed("a", activeFor(time.Hour), active("900")), podNamed("b", activeFor(time.Second), active("1"),
+				annotated(annotations.Status, `{"lock":"shop/orders","fencing":"kubernetes"}`))}},
+		"tokens count more than clocks": {want: []string{"b"}, pods: []*corev1.Pod{
+			podNamed("a", activeFor(time.Hour), active("6")), podNamed("b", activeFor(time.Second), active("5"))}},
+		"a holder with a slow clock has restored its label": {pods: []*corev1.Pod{earlier, later},
+			doubted: term{pod: earlier.UID, version: "older", since: termStart(earlier)}, want: []string{"b"}},
+		"the cache still has the cleared label": {pods: []*corev1.Pod{earlier, later},
+			doubted: termOf(earlier), want: []string{"a"}},
 		"one": {pods: []*corev1.Pod{podNamed("a", active("5")), podNamed("b")}},
 		"lower token": {pods: []*corev1.Pod{podNamed("a", active("5")), podNamed("b", active("6"))},
 			want: []string{"a"}},
@@ -35,7 +50,7 @@ func TestStale(t *testing.T) {
 		"finished, higher": {pods: []*corev1.Pod{podNamed("a", active("9"), phase(corev1.PodFailed)),
 			podNamed("b", active("5"))}, want: []string{"a"}},
 	} {
-		if got := podNames(stale(c.pods, annotations.Role)); !slices.Equal(got, c.want) {
+		if got := podNames(stale(c.pods, annotations.Role, c.doubted)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
