@@ -7,18 +7,11 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/podlease/podlease/internal/controller/app"
 	"github.com/podlease/podlease/internal/controller/config"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
-)
-
-// Exit codes.
-const (
-	exitOK    = 0
-	exitOther = 1
-	exitUsage = 2 // wrong settings
 )
 
 const program = config.Program
@@ -28,18 +21,7 @@ var version = ""
 
 // run executes one command line and returns the exit code.
 func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int {
-	err := dispatch(ctx, args, env, stdout, stderr)
-	if err != nil {
-		fmt.Fprintf(stderr, "%s: %s\n", program, strings.Join(strings.Fields(err.Error()), " "))
-	}
-	var setting *settings.Error
-	switch {
-	case err == nil:
-		return exitOK
-	case errors.As(err, &setting):
-		return exitUsage
-	}
-	return exitOther
+	return exit.Report(dispatch(ctx, args, env, stdout, stderr), program, stderr)
 }
 
 func dispatch(ctx context.Context, args, env []string, stdout, stderr io.Writer) error {
@@ -85,5 +67,5 @@ Exit codes:
 %3d  clean shutdown
 %3d  another error
 %3d  wrong settings
-`, exitOK, exitOther, exitUsage)
+`, exit.OK, exit.Other, exit.Settings)
 }
