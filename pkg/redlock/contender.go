@@ -1,8 +1,9 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"maps"
 	"time"
 )
@@ -17,6 +18,8 @@ type Contender struct {
 	// Guarded by the Locker's mutex.
 	machine     *machine
 	lease       *Lease // the current lease, or nil
+	callers     int    // calls of Acquire that wait for the lease
+	turn        turn   // only for Locker.Acquire
 	waiters     []*waiter
 	rounds      []Round // for Options.OnRound
 	timer       *time.Timer
@@ -69,9 +72,15 @@ func (l *Locker) NewContender(lock string) *Contender {
 }
 
 // Acquire waits for the lease until ctx ends. A release wakes it, and so does the expiry of the
-// holder's lease.
+// holder's lease. If ctx or the Locker ends first, the error is a [*WaitError].
+//
+// Callers that want the same lock wait in the order of their calls, and only the first one sends
+// requests. Each gets a lease of its own.
 func (l *Locker) Acquire(ctx context.Context, lock string) (*Lease, error) {
-	return l.NewContender(lock).Acquire(ctx)
+	c := l.NewContender(lock)
+	l.enqueue(c, ctx.Done())
+	l.writeAll()
+	return c.await(ctx)
 }
 
 // TryAcquire makes one attempt. It returns an error that wraps ErrHeld if another candidate holds
@@ -82,26 +91,42 @@ func (l *Locker) TryAcquire(ctx context.Context, lock string) (*Lease, error) {
 }
 
 // Acquire contends until the candidate acquires the lease or ctx ends. If the candidate already
-// holds the lease, Acquire returns it at once.
+// holds the lease, Acquire returns it at once. Concurrent calls get the same lease, and the
+// candidate contends as long as one of them waits.
 func (c *Contender) Acquire(ctx context.Context) (*Lease, error) { return c.acquire(ctx, eventContend) }
 
 func (c *Contender) acquire(ctx context.Context, how eventKind) (*Lease, error) {
-	var lease *Lease
-	var err error
-	ended := func() bool {
-		lease, err = c.lease, c.machine.err
-		return lease != nil || c.machine.state == stateIdle
-	}
 	c.step(event{kind: how})
-	if stopped := c.wait(ctx, ended); stopped != nil {
-		c.step(event{kind: eventLeave})
-		c.query(func(time.Duration) { ended() }) // the candidate may have acquired the lease just before
-		err = fmt.Errorf("acquire lock %q: %w", c.machine.lock, stopped)
+	return c.await(ctx)
+}
+
+// await waits until the machine has the lease or has given up.
+func (c *Contender) await(ctx context.Context) (lease *Lease, err error) {
+	stopped := c.wait(ctx, func() bool {
+		lease, err = c.lease, c.machine.err
+		return lease != nil || c.machine.state == stateIdle && c.turn.place == nil
+	})
+	if stopped != nil || errors.Is(err, ErrClosed) {
+		err = c.waitError(cmp.Or(stopped, ErrClosed))
+	}
+	c.step(event{kind: eventLeave})
+	if stopped != nil {
+		c.query(func(time.Duration) { lease = c.lease }) // the candidate may have acquired it just before
 	}
 	if lease != nil {
 		return lease, nil
 	}
 	return nil, err
+}
+
+func (c *Contender) waitError(stopped error) error {
+	view := c.machine.view
+	if q := c.turn.queue; q != nil {
+		view = q.view
+	}
+	var v View
+	c.query(func(now time.Duration) { v = view(now) })
+	return &WaitError{Lock: c.machine.lock, Obstacle: v.Obstacle, Reason: v.Reason, Err: stopped}
 }
 
 // SetPriority sets how soon this candidate contends when the lock becomes available. With 0 it

@@ -13,7 +13,7 @@ var ErrClosed = errors.New("locker is closed")
 
 // outbox holds the requests that still have to be written to one node.
 type outbox struct {
-	queue []outgoing
+	queue []*outgoing
 	// busy says that a goroutine writes to the node. It also writes the requests that others add,
 	// so all requests leave in the order of the steps (rule 12). A stalled node does not delay the
 	// others.
@@ -60,24 +60,55 @@ func (c *Contender) apply(e event, read func(now time.Duration)) bool {
 		read(now)
 		return false
 	}
+	open := l.open
+	c.advance(now, e)
+	if read != nil {
+		read(now)
+	}
+	return l.open > open || len(c.rounds) > 0 || c.wantsTimer() || c.wantsNotices()
+}
+
+// advance steps the machine, and stores its output for act. It needs the mutex.
+func (c *Contender) advance(now time.Duration, e event) {
+	l, m := c.locker, c.machine
+	e.kind = c.countCallers(e.kind)
 	_, _ = rand.Read(e.random[:]) // it never fails
 	m.closing = l.ctx.Err() != nil
 	out := m.step(now, e)
 	c.noteLease()
-	for _, s := range out.sends {
-		s.request.Deadline = time.Now().Add(s.until - now) //nolint:forbidigo // nodes use Go's clock
-		box := &l.outboxes[s.node]
-		box.queue = append(box.queue, outgoing{s, c})
+	if q := c.turn.queue; q != nil {
+		q.post(c, now, &e, out.sends)
+	} else {
+		c.post(now, out.sends)
 	}
-	l.open += len(out.sends)
 	if l.opt.OnRound != nil {
 		c.rounds = append(c.rounds, out.rounds...)
 	}
 	c.wakeWaiters()
-	if read != nil {
-		read(now)
+}
+
+// countCallers returns the event for the machine: it stops contending only when its last caller
+// leaves. It needs the mutex.
+func (c *Contender) countCallers(kind eventKind) eventKind {
+	if kind == eventContend || kind == eventTry {
+		c.callers++
 	}
-	return len(out.sends) > 0 || len(c.rounds) > 0 || c.wantsTimer() || c.wantsNotices()
+	if kind == eventLeave {
+		if c.callers--; c.callers > 0 {
+			return eventTick
+		}
+	}
+	return kind
+}
+
+// post puts requests into the outboxes. It needs the mutex.
+func (c *Contender) post(now time.Duration, sends []send) {
+	for _, s := range sends {
+		s.request.Deadline = time.Now().Add(s.until - now) //nolint:forbidigo // nodes use Go's clock
+		box := &c.locker.outboxes[s.node]
+		box.queue = append(box.queue, &outgoing{s, c})
+	}
+	c.locker.open += len(sends)
 }
 
 // noteLease creates the Lease when the machine acquires it, and marks it as ended when the machine
@@ -88,6 +119,9 @@ func (c *Contender) noteLease() {
 	case holding && c.lease == nil:
 		c.lease = &Lease{contender: c, token: m.token, fence: m.ballot.proposal}
 	case !holding && c.lease != nil:
+		if c.lease.onEnd != nil {
+			c.lease.onEnd(m.err)
+		}
 		c.lease.ended, c.lease = m.err, nil
 	}
 }
@@ -134,9 +168,7 @@ func (c *Contender) wait(ctx context.Context, done func() bool) error {
 // waits for them.
 func (c *Contender) act() {
 	l := c.locker
-	for i := range l.outboxes {
-		l.write(i)
-	}
+	l.writeAll()
 	l.mu.Lock()
 	c.setTimer()
 	c.followNotices()
@@ -145,6 +177,12 @@ func (c *Contender) act() {
 	l.mu.Unlock()
 	for _, r := range rounds {
 		l.opt.OnRound(r)
+	}
+}
+
+func (l *Locker) writeAll() {
+	for i := range l.outboxes {
+		l.write(i)
 	}
 }
 

@@ -34,3 +34,26 @@ func (e *HeldError) Error() string {
 
 // Unwrap returns ErrHeld.
 func (e *HeldError) Unwrap() error { return ErrHeld }
+
+// WaitError says why a caller still had no lease when its wait ended.
+type WaitError struct {
+	// Lock is the name of the lock.
+	Lock string
+	// Obstacle is the last known obstacle. Reason describes it for people. Both may be empty.
+	Obstacle Obstacle
+	Reason   string
+	// Err is the error of the caller's context, or ErrClosed.
+	Err error
+}
+
+// Error names the lock, what ended the wait, and the obstacle.
+func (e *WaitError) Error() string {
+	text := fmt.Sprintf("acquire lock %q: %v", e.Lock, e.Err)
+	if e.Reason != "" {
+		text += ": " + e.Reason
+	}
+	return text
+}
+
+// Unwrap returns Err.
+func (e *WaitError) Unwrap() error { return e.Err }

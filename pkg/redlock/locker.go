@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -16,7 +17,8 @@ import (
 // the resolution of the nodes' clocks.
 const MinTTL = timing.MinTTL
 
-// Options configure a Locker. The zero value of a field other than TTL is usable.
+// Options configure a Locker. The comments describe what [New] does with a zero value.
+// [github.com/podlease/podlease/pkg/redislock.Open] has safer defaults.
 type Options struct {
 	// TTL is how long a lease lasts without renewal, at least MinTTL.
 	TTL time.Duration
@@ -50,6 +52,8 @@ type Options struct {
 	Clock func() time.Duration
 	// OnRound, if not nil, is called after each attempt and each renewal. It must not block.
 	OnRound func(Round)
+	// CloseNodes makes Locker.Close also close each node that is an io.Closer.
+	CloseNodes bool
 }
 
 // Round is one attempt to acquire a lease, or one renewal.
@@ -88,10 +92,17 @@ type Locker struct {
 	outboxes []outbox // by node
 	open     int      // requests and subscriptions that Close waits for
 	idle     sync.Cond
+	queues   map[string]*queue // by lock
 }
 
 // New returns a Locker for a list of nodes. The quorum is a majority of this list, even if nodes
 // fail. An error names the invalid option, its value and the allowed values.
+//
+// Prefer [github.com/podlease/podlease/pkg/redislock.Open], because the defaults of New have risks:
+//
+//   - Without a Quarantine, a lock can have two holders after a majority of the nodes has restarted.
+//   - Without the KeyPrefix "podlease:", a program and a sidecar can both hold a lock of one name.
+//   - Without a StopBudget, the work has no time to stop after the lease is lost.
 func New(nodes []Node, opt Options) (*Locker, error) {
 	opt = opt.withDefaults()
 	names := make([]string, len(nodes))
@@ -103,6 +114,7 @@ func New(nodes []Node, opt Options) (*Locker, error) {
 	}
 	l := &Locker{
 		nodes: slices.Clone(nodes), opt: opt, servers: newServers(names, opt), outboxes: make([]outbox, len(nodes)),
+		queues: map[string]*queue{},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.idle.L = &l.mu
@@ -159,15 +171,23 @@ func (l *Locker) Now() time.Duration { return l.opt.Clock() }
 func (l *Locker) Size() int { return len(l.nodes) }
 
 // Close ends renewals, subscriptions, repeated releases and all waiting calls. It returns when no
-// request is under way. It does not release leases, and does not close the nodes.
+// request is under way. It does not release leases, and closes the nodes only with CloseNodes.
 func (l *Locker) Close() {
 	l.cancel()
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	for l.open > 0 {
 		l.idle.Wait()
 	}
+	l.mu.Unlock()
+	for _, node := range l.nodes {
+		if closer, ok := node.(io.Closer); ok && l.opt.CloseNodes {
+			_ = closer.Close() // no request is under way, so nothing can be lost
+		}
+	}
 }
+
+// Closed returns a channel that is closed when Close begins.
+func (l *Locker) Closed() <-chan struct{} { return l.ctx.Done() }
 
 func (l *Locker) keys(lock string) Keys {
 	p := l.opt.KeyPrefix + lock

@@ -191,13 +191,14 @@ func (m *machine) see(now time.Duration, e event) {
 		p.freeAt = now + r.PTTL + time.Millisecond // the key expires within a millisecond after its PTTL
 	}
 	p.expires = p.freeAt
+	// If a key with this candidate's identity expires, an earlier process of it has crashed. Another
+	// candidate should acquire the lease, because the cause of the crash may still exist. The delay
+	// ends with the key, so a live process with the same identity causes none.
+	if info, _ := ParseToken(r.Owner); info.Identity != "" && info.Identity == m.servers.info.Identity {
+		p.freeAt += m.servers.opt.TTL / 20
+	}
 	if r.InQuarantine {
 		p.freeAt = max(p.freeAt, now+m.servers.histories[i].matureIn(now, m.servers.opt.Quarantine))
-	}
-	// An earlier process of this candidate crashed with the lease. Another candidate should acquire
-	// it, because the cause of the crash may still exist.
-	if info, ours := ParseToken(r.Owner); ours && info.Identity == m.servers.info.Identity {
-		m.standby.yieldUntil = p.freeAt + m.servers.opt.TTL/20
 	}
 }
 

@@ -14,7 +14,7 @@ const noticeReleased = "released"
 type pendingRelease struct {
 	token   string
 	notice  string        // empty for a withdrawn attempt (rule 11)
-	take    take          // the last take; while it is under way, the release waits for its reply
+	take    take          // the last take; a release without a notice waits for its reply
 	err     error         // why the last release failed
 	retries int           // of a release without a notice
 	retryAt time.Duration // never while the release waits for a reply
@@ -53,10 +53,7 @@ func (m *machine) releaseToken(now time.Duration, notice string) {
 			token: m.token, notice: notice, take: p.take, retryAt: never,
 			expires: now + m.servers.opt.TTL + m.servers.opt.NodeTimeout,
 		}
-		if notice != "" {
-			r.take.pending = false
-		}
-		if !r.take.pending {
+		if notice != "" || !r.take.pending {
 			m.sendRelease(now, i, &r)
 		}
 		p.releases = append(p.releases, r)
@@ -77,8 +74,8 @@ func (m *machine) sendRelease(now time.Duration, i int, r *pendingRelease) {
 	m.send(now, i, m.servers.opt.NodeTimeout, Request{Op: OpRelease, Token: r.token, Notice: r.notice})
 }
 
-// onOldTakeReply handles the reply to a take of a withdrawn attempt. It releases the token, unless
-// the reply shows that the node does not hold it.
+// onOldTakeReply handles the reply to a take of an old token. If the node does not hold the token,
+// no release is sent or repeated: with short locks, they would pile up for a node that is down.
 func (m *machine) onOldTakeReply(now time.Duration, e event) {
 	p := &m.peers[e.sent.node]
 	k := p.releaseOf(e.sent.request.Token)
@@ -86,10 +83,11 @@ func (m *machine) onOldTakeReply(now time.Duration, e event) {
 		return
 	}
 	r := &p.releases[k]
-	if r.take.store(e.reply, e.err); r.take.mayHold() {
-		m.sendRelease(now, e.sent.node, r)
-	} else {
+	switch r.take.store(e.reply, e.err); {
+	case !r.take.mayHold():
 		p.releases = slices.Delete(p.releases, k, k+1)
+	case r.notice == "":
+		m.sendRelease(now, e.sent.node, r)
 	}
 }
 
@@ -128,6 +126,13 @@ func (m *machine) repeatReleases(now time.Duration) {
 // releaseOf returns the index of a token's release, or -1.
 func (p *peer) releaseOf(token string) int {
 	return slices.IndexFunc(p.releases, func(r pendingRelease) bool { return r.token == token })
+}
+
+// releasedAtQuorum reports whether a quorum no longer has a released token, or whether each node
+// has answered or failed.
+func (m *machine) releasedAtQuorum(token string) bool {
+	done, _ := m.releaseDone(token)
+	return done || m.count(func(p *peer) bool { return p.releaseOf(token) < 0 }) >= Quorum(len(m.peers))
 }
 
 // releaseDone reports whether each node has answered the release of a token, or failed. It returns

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"strconv"
@@ -70,7 +71,7 @@ func ParseToken(value string) (TokenInfo, bool) {
 // ownerName names, for people, the owner of a key with this value.
 func ownerName(value string) string {
 	if info, ok := ParseToken(value); ok {
-		return info.Identity
+		return cmp.Or(info.Identity, "a candidate without an identity")
 	}
 	return "another Redlock client"
 }

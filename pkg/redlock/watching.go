@@ -7,10 +7,9 @@ import (
 
 // standby has what a standby needs to decide when it contends again (rule 15).
 type standby struct {
-	failures   int           // consecutive attempts that failed although there was no holder
-	crowded    bool          // the votes were split in an earlier attempt
-	backoff    time.Duration // no attempt before this time; a random wait after split votes (rule 11)
-	yieldUntil time.Duration // other candidates may acquire the lease first until this time, see machine.see
+	failures int           // consecutive attempts that failed although there was no holder
+	crowded  bool          // the votes were split in an earlier attempt
+	backoff  time.Duration // no attempt before this time; a random wait after split votes (rule 11)
 
 	released   bool          // a node has published a release notice since the last attempt
 	releasedAt time.Duration // when this candidate may react to it
@@ -85,7 +84,7 @@ func (m *machine) contendAt() time.Duration {
 			return never
 		}
 	}
-	return max(at+m.delay, s.backoff, s.yieldUntil, m.conflictEnds())
+	return max(at+m.delay, s.backoff, m.conflictEnds())
 }
 
 // freeAt returns when a quorum of nodes may grant the lock, according to their last replies. The
@@ -196,7 +195,6 @@ func (m *machine) onReleased(now time.Duration, i, before int) {
 	if !s.released || at < s.releasedAt {
 		s.released, s.releasedAt, s.behind = true, at, before > 0
 	}
-	s.yieldUntil = 0 // a holder that releases has not crashed
 	if p := &m.peers[i]; !p.inQuarantine {
 		p.seen, p.owner, p.conflict, p.freeAt, p.err = true, "", "", now, nil
 	}

@@ -31,7 +31,7 @@ func TestACandidateDoesNotYieldToItsOwnToken(t *testing.T) {
 	run(3 * time.Second) // more than a renew interval
 	if a.machine.state != stateHolding {
 		t.Errorf("a is %v and yields until %v, want it to hold the lease at %v",
-			a.machine.state, a.machine.standby.yieldUntil, w.now)
+			a.machine.state, a.machine.contendAt(), w.now)
 	}
 }
 

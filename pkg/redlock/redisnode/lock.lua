@@ -6,8 +6,9 @@
 -- after which it may not be set, proposed fencing token, channel, notice.
 --
 -- The reply is {outcome, time, counter, owner, PTTL, identity}. After a release,
--- the owner field has the reason if the server forbade the notice. If the script
--- changed nothing because of an error, the reply is {0, key, error}.
+-- the owner field has the reason if the server forbade the notice, and the PTTL
+-- field counts the standbys that received it. If the script changed nothing
+-- because of an error, the reply is {0, key, error}.
 --
 -- string.format converts numbers for Redis, because Lua's tostring loses digits
 -- above 10^15. The script has no functions, and reads nothing that the client
@@ -39,7 +40,7 @@ if op == 'release' then
     else before = before + receivers - others end
     if before >= 16 then break end
   end
-  return {6, now, 0, forbidden, 0, identity}
+  return {6, now, 0, forbidden, before, identity}
 end
 
 local stored, unusable = 0, nil -- unusable: why the counter cannot be used

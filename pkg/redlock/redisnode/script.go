@@ -249,7 +249,10 @@ func (d *decoder) text(i int) string {
 func (d *decoder) owner(reply *redlock.Reply) {
 	pttl := d.number(4)
 	reply.Owner, reply.PTTL = d.text(3), time.Duration(pttl)*time.Millisecond
-	if pttl == -1 {
+	switch {
+	case reply.Outcome == redlock.Released:
+		reply.PTTL, reply.Standbys = 0, int(pttl)
+	case pttl == -1:
 		reply.PTTL = redlock.NoExpiry
 	}
 }

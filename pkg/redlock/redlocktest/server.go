@@ -206,7 +206,7 @@ func (s *Server) execute(req redlock.Request) (redlock.Reply, error) {
 	value, left := s.get(req.Keys.Lock)
 	switch {
 	case req.Op == redlock.OpRelease:
-		r.Outcome = s.release(req, value)
+		r.Outcome, r.Standbys = s.release(req, value)
 	case value == "" && s.full && req.Op == redlock.OpTake:
 		err := fmt.Errorf("out of memory: %w", redlock.ErrNotSent)
 		return redlock.Reply{}, &redlock.NodeError{Node: s.name, Kind: redlock.KindMemory, Err: err}
@@ -252,16 +252,16 @@ func (s *Server) extend(req redlock.Request) {
 	}
 }
 
-func (s *Server) release(req redlock.Request, value string) redlock.Outcome {
+func (s *Server) release(req redlock.Request, value string) (outcome redlock.Outcome, standbys int) {
 	if value != req.Token {
-		return redlock.Gone
+		return redlock.Gone, 0
 	}
 	delete(s.keys, req.Keys.Lock)
 	n := redlock.Notice{Message: req.Notice}
 	for i := redlock.NoticeChannels; i > 0 && n.Before < redlock.EnoughReceivers && req.Notice != ""; i-- {
 		n.Before += s.publish(req.Keys.NoticeChannel(i-1), n)
 	}
-	return redlock.Released
+	return redlock.Released, n.Before
 }
 
 // publish returns the number of receivers. It needs s.mu.

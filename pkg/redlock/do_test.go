@@ -1,0 +1,77 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/podlease/podlease/pkg/redlock"
+)
+
+func (w *world) wantAvailable() {
+	w.t.Helper()
+	if _, err := w.client("next").TryAcquire(w.t.Context(), "orders"); err != nil {
+		w.t.Errorf("the lock is not available: %v", err)
+	}
+}
+
+func TestDoRenewsUntilACancelledFunctionReturns(t *testing.T) {
+	bubble(t, 3, func(w *world) {
+		failure := errors.New("failure")
+		err := w.client("a").Do(w.within(time.Second), "orders", func(ctx context.Context, _ *redlock.Lease) error {
+			<-ctx.Done()
+			if _, err := w.client("b").Acquire(w.within(3*ttl), "orders"); err == nil {
+				w.t.Error("b acquired the lease while the function ran")
+			}
+			return failure
+		})
+		if !errors.Is(err, failure) || errors.Is(err, redlock.ErrLost) {
+			w.t.Errorf("error %v, want only that of the function", err)
+		}
+		w.wantAvailable()
+	})
+}
+
+func TestDoReleasesAfterAPanic(t *testing.T) {
+	bubble(t, 3, func(w *world) {
+		defer func() {
+			if got := recover(); got != "bug" {
+				w.t.Errorf("panic %v, want that of the function", got)
+			}
+			w.wantAvailable()
+		}()
+		_ = w.client("a").Do(w.t.Context(), "orders", func(context.Context, *redlock.Lease) error { panic("bug") })
+	})
+}
+
+func TestDoReportsAnInterruptionEvenIfTheFunctionSucceeds(t *testing.T) {
+	for want, interrupt := range map[error]func(*client){
+		redlock.ErrLost:   func(a *client) { a.nodes[0].Cut(true) },
+		redlock.ErrClosed: func(a *client) { a.Close() },
+	} {
+		bubble(t, 1, func(w *world) {
+			a := w.client("a")
+			err := a.Do(w.within(ttl-stopBudget), "orders", func(ctx context.Context, _ *redlock.Lease) error {
+				interrupt(a)
+				if <-ctx.Done(); !errors.Is(context.Cause(ctx), want) {
+					w.t.Errorf("cause %v, want %v", context.Cause(ctx), want)
+				}
+				return nil
+			})
+			if !errors.Is(err, want) {
+				w.t.Errorf("error %v, want %v", err, want)
+			}
+		})
+	}
+}
+
+func TestDoStartsNoWorkAfterItsContextHasEnded(t *testing.T) {
+	bubble(t, 3, func(w *world) {
+		err := w.client("a").Do(w.within(0), "orders", func(context.Context, *redlock.Lease) error { return nil })
+		if !errors.Is(err, context.DeadlineExceeded) {
+			w.t.Errorf("error %v, want that of the context", err)
+		}
+		w.wantAvailable()
+	})
+}

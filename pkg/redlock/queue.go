@@ -1,0 +1,184 @@
+package redlock
+
+import (
+	"container/list"
+	"time"
+)
+
+// streakLimit is how long the callers of one Locker may pass a lock among themselves before
+// standbys in other processes get their chance.
+const streakLimit = 25 * time.Millisecond
+
+// queue has the callers of Locker.Acquire that want one lock. Only the first one contends. Each
+// turn has its own machine, token and release, so the queue affects speed and fairness, but never
+// exclusion. The Locker's mutex guards it.
+//
+// During a streak, the next caller's take directly follows a release. No standby could win, so the
+// release publishes no notice. The last release of a streak does, and if standbys received it, the
+// queue pauses.
+type queue struct {
+	locker  *Locker
+	lock    string
+	waiting list.List  // of *Contender
+	current *Contender // nil between turns
+	paused  bool
+
+	streak   time.Duration // when the first lease of the streak began, or never
+	standbys bool          // standbys received the last notice
+	pauses   int64
+	turns    uint64
+	obstacle View // the last known reason why the callers wait
+}
+
+// turn is one caller's place in a queue.
+type turn struct {
+	queue *queue
+	left  <-chan struct{} // closed when the caller no longer waits
+	place *list.Element   // nil once the turn has begun
+
+	// owesNotice is the token of an attempt that follows a release without a notice. If the attempt
+	// withdraws, it publishes the notice. Otherwise standbys would wait for a lock that is available.
+	owesNotice string
+	announced  string // the token of the lease, after its release with a notice
+}
+
+// enqueue adds a caller to the queue of its lock.
+func (l *Locker) enqueue(c *Contender, left <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q := l.queues[c.machine.lock]
+	if q == nil {
+		q = &queue{locker: l, lock: c.machine.lock, streak: never}
+		l.queues[q.lock] = q
+	}
+	c.turn = turn{queue: q, left: left}
+	if q.current == nil && !q.paused {
+		q.begin(c)
+		return
+	}
+	c.turn.place = q.waiting.PushBack(c)
+}
+
+// begin starts a caller's turn. Its requests wait in the outboxes.
+func (q *queue) begin(c *Contender) {
+	q.current, c.turn.place = c, nil
+	q.turns++
+	c.advance(q.locker.opt.Clock(), event{kind: eventContend})
+	c.setTimer()
+}
+
+// next removes and returns the first caller that still waits, or nil.
+func (q *queue) next() *Contender {
+	for q.waiting.Len() > 0 && q.locker.ctx.Err() == nil {
+		c, _ := q.waiting.Remove(q.waiting.Front()).(*Contender)
+		select {
+		case <-c.turn.left:
+		default:
+			return c
+		}
+	}
+	return nil
+}
+
+// post puts the requests of a caller's step into the outboxes, and ends its turn if that is due.
+func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
+	var heir *Contender
+	if c == q.current && e.kind == eventRelease {
+		if c.turn.announced = e.lease; now-q.streak < streakLimit {
+			heir = q.next()
+		}
+		q.standbys = false
+	}
+	for i := range sends {
+		switch r := &sends[i].request; {
+		case heir != nil:
+			r.Notice = ""
+		case r.Op == OpRelease && r.Token == c.turn.owesNotice:
+			r.Notice = noticeReleased
+		}
+	}
+	c.post(now, sends)
+	switch {
+	case heir != nil:
+		q.begin(heir)
+		heir.turn.owesNotice = heir.machine.token
+	case c == q.current:
+		q.standbys = q.standbys || e.reply.Standbys > 0
+		q.follow(now)
+	case c.turn.place != nil && e.kind == eventLeave:
+		q.waiting.Remove(c.turn.place)
+	}
+}
+
+// follow reacts to the state of the current turn.
+func (q *queue) follow(now time.Duration) {
+	switch m, announced := q.current.machine, q.current.turn.announced; {
+	case m.state == stateWatching:
+		q.streak = never
+	case m.state == stateHolding:
+		q.streak = min(q.streak, now)
+		q.obstacle = View{Obstacle: HeldByOther, Reason: "held by another caller of this Locker"}
+	case m.state != stateIdle:
+	case announced == "": // the caller has left, or lost its lease
+		q.resume()
+	case !m.releasedAtQuorum(announced): // the replies say whether there are standbys
+	case !q.standbys:
+		q.streak = never
+		q.resume()
+	case now-q.streak < streakLimit:
+		q.resume()
+	default:
+		q.pause()
+	}
+}
+
+// pause leaves the lock to the standbys. A distant standby needs more time than a near one, and a
+// frozen one never comes. So every second pause is twice as long, every fourth one four times, and
+// so on up to the node timeout.
+func (q *queue) pause() {
+	l := q.locker
+	q.current, q.paused, q.streak = nil, true, never
+	q.pauses++
+	wait := (2*l.servers.roundTrip() + time.Millisecond) * time.Duration(q.pauses&-q.pauses)
+	if wait >= l.opt.NodeTimeout {
+		wait, q.pauses = l.opt.NodeTimeout, 0
+	}
+	q.later(wait)
+}
+
+// resume begins the next turn, or drops the empty queue. While there are standbys, the queue stays
+// for a moment, so that a caller in a loop continues its streak.
+func (q *queue) resume() {
+	keep := q.standbys && (q.current != nil || q.paused)
+	q.current, q.paused = nil, false
+	switch c := q.next(); {
+	case c != nil:
+		q.begin(c)
+	case keep:
+		q.later(streakLimit)
+	default:
+		delete(q.locker.queues, q.lock)
+	}
+}
+
+// later calls resume after a time, unless a turn begins before.
+func (q *queue) later(wait time.Duration) {
+	l, turns := q.locker, q.turns
+	time.AfterFunc(wait, func() {
+		l.mu.Lock()
+		if q.turns == turns {
+			q.resume()
+		}
+		l.mu.Unlock()
+		l.writeAll()
+	})
+}
+
+// view says why the callers wait. A turn knows that only after its first attempt has failed.
+func (q *queue) view(now time.Duration) View {
+	c := q.current
+	if c != nil && (c.machine.listening || q.obstacle == View{}) {
+		q.obstacle = c.machine.view(now)
+	}
+	return q.obstacle
+}
