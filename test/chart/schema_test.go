@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // Each value has a description in values.yaml, and the schema repeats it for editors. The values
@@ -27,7 +27,7 @@ func TestSchemaMatchesTheValuesAndTheAnnotations(t *testing.T) {
 		t.Fatal(err)
 	}
 	schema{t, want}.describe("", want, values.Content[0])
-	maps.Copy(properties(properties(want)["sidecar"]), plain(t, annotations.Schema()))
+	maps.Copy(properties(properties(want)["sidecar"]), plain(t, podsettings.Schema()))
 	if *update {
 		text, err := json.MarshalIndent(want, "", "  ")
 		if err != nil {
@@ -35,7 +35,7 @@ func TestSchemaMatchesTheValuesAndTheAnnotations(t *testing.T) {
 		}
 		put(t, path, string(text)+"\n")
 	} else if !reflect.DeepEqual(have, want) {
-		t.Errorf("%s differs from values.yaml or internal/annotations: run go test ./test/chart -update", path)
+		t.Errorf("%s differs from values.yaml or internal/podsettings: run go test ./test/chart -update", path)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // Scope selects the namespaces in which Find looks for candidates.
@@ -93,7 +93,7 @@ func near(candidates []Candidate, name string) []string {
 	last := func(name string) string { return name[strings.LastIndex(name, "/")+1:] }
 	difference := map[string]int{}
 	for _, c := range candidates {
-		d := annotations.Distance(last(name), last(c.Lock))
+		d := podsettings.Distance(last(name), last(c.Lock))
 		if d <= max(2, len(last(name))/3) {
 			difference[c.Lock] = d
 		}

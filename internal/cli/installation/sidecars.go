@@ -17,6 +17,7 @@ import (
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/podsettings"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -228,6 +229,6 @@ func (e *examination) injection(ctx context.Context) (fit string, err error) {
 
 // wantsSidecar reports whether an object asks for the sidecar.
 func wantsSidecar(o *metav1.PartialObjectMetadata) bool {
-	wanted, _ := annotations.Wanted(annotations.Metadata{Annotations: o.Annotations, Labels: o.Labels})
+	wanted, _ := podsettings.Wanted(podsettings.Metadata{Annotations: o.Annotations, Labels: o.Labels})
 	return wanted
 }

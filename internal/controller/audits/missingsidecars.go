@@ -15,6 +15,7 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/podcache"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 const (
@@ -116,7 +117,7 @@ func (m *MissingSidecars) readPage(ctx context.Context, list *metav1.PartialObje
 }
 
 func lacksSidecar(meta *metav1.ObjectMeta) bool {
-	wanted, _ := annotations.Wanted(annotations.Metadata{Annotations: meta.Annotations, Labels: meta.Labels})
+	wanted, _ := podsettings.Wanted(podsettings.Metadata{Annotations: meta.Annotations, Labels: meta.Labels})
 	return wanted && meta.Labels[annotations.Injected] == "" && meta.DeletionTimestamp == nil
 }
 

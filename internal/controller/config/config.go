@@ -18,6 +18,7 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // File is the content of the file that the chart creates from its values.
@@ -152,12 +153,12 @@ func hasOwnDomain(label string) bool {
 
 // Settings returns the settings for the injection of sidecars. version is the controller's.
 func (c *File) Settings(version string, restartAllContainers bool) (injection.Settings, error) {
-	defaults, err := annotations.ChartDefaults(c.Sidecar.Defaults)
+	defaults, err := podsettings.ChartDefaults(c.Sidecar.Defaults)
 	if err != nil {
 		return injection.Settings{}, err
 	}
 	s := injection.Settings{
-		Installation: annotations.Installation{
+		Installation: podsettings.Installation{
 			Defaults:             defaults,
 			CrossNamespaceLocks:  c.CrossNamespaceLocks,
 			RestartAllContainers: restartAllContainers,

@@ -10,13 +10,14 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 var request = injection.Request{Namespace: "shop"}
 
 func settings() injection.Settings {
 	return injection.Settings{
-		Installation: annotations.Installation{RestartAllContainers: true},
+		Installation: podsettings.Installation{RestartAllContainers: true},
 		Image:        "example.com/podlease-sidecar:1",
 		ToolImage:    "example.com/podlease:1",
 		Version:      "1.0.0",

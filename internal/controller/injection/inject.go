@@ -10,24 +10,25 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // Inject returns the Pod with the sidecar. For a Pod that does not ask for the sidecar, it returns
 // only warnings.
 func Inject(pod *corev1.Pod, req Request, settings Settings) Result {
 	settings.Installation.Quorums = slices.Sorted(maps.Keys(settings.Quorums))
-	meta := annotations.Metadata{Namespace: req.Namespace, Annotations: pod.Annotations, Labels: pod.Labels}
-	wanted, errs := annotations.Wanted(meta)
+	meta := podsettings.Metadata{Namespace: req.Namespace, Annotations: pod.Annotations, Labels: pod.Labels}
+	wanted, errs := podsettings.Wanted(meta)
 	if len(errs) > 0 {
 		return Result{Refusal: refusal(errs)}
 	}
 	if !wanted {
 		return Result{Warnings: ignored(meta, settings.Installation)}
 	}
-	if name := annotations.QuorumOf(pod.Annotations); settings.Quorums[name].Forbidden {
+	if name := podsettings.QuorumOf(pod.Annotations); settings.Quorums[name].Forbidden {
 		return Result{Refusal: refusal(field.ErrorList{forbidden(req.Namespace, name)})}
 	}
-	set, warnings, errs := annotations.Parse(meta, settings.Installation)
+	set, warnings, errs := podsettings.Parse(meta, settings.Installation)
 	if set == nil {
 		return Result{Warnings: warnings, Refusal: refusal(errs)}
 	}
@@ -37,11 +38,11 @@ func Inject(pod *corev1.Pod, req Request, settings Settings) Result {
 
 // ignored warns about podlease settings on a Pod without podlease.io/inject. It does not warn if
 // podlease.io/inject is "false", because the user then wants no sidecar.
-func ignored(m annotations.Metadata, inst annotations.Installation) []string {
+func ignored(m podsettings.Metadata, inst podsettings.Installation) []string {
 	if m.Annotations[annotations.Inject] != "" || m.Labels[annotations.Inject] != "" {
 		return nil
 	}
-	return annotations.Ignored(m, inst)
+	return podsettings.Ignored(m, inst)
 }
 
 func forbidden(namespace, quorum string) *field.Error {
@@ -62,7 +63,7 @@ type injector struct {
 	pod      *corev1.Pod
 	req      Request
 	settings Settings
-	set      *annotations.Set
+	set      *podsettings.Set
 
 	lock     string
 	runID    string
@@ -105,7 +106,7 @@ func (i *injector) chooseLock() {
 	}
 	i.lock = LockName(i.pod, i.req)
 	i.reason("lock %s: named after the Pod's owner", i.lock)
-	if key, _ := annotations.Find(annotations.Lock); key.Check(i.lock) != nil {
+	if key, _ := podsettings.Find(annotations.Lock); key.Check(i.lock) != nil {
 		i.errs = append(i.errs, field.Invalid(annotationPath(annotations.Lock), i.lock,
 			"the name of the Pod's owner is not a valid lock name: set this annotation to "+key.Allowed))
 	}

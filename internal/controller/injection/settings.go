@@ -5,14 +5,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // Settings apply to all Pods of one installation.
 type Settings struct {
 	// Installation has the defaults and limits for annotations. Inject sets its Quorums from the
 	// field Quorums below.
-	annotations.Installation
+	podsettings.Installation
 	// Image is the image of the sidecar.
 	Image string
 	// ToolImage is the image with the podlease program, for on-loss: exec.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // InjectPath and CheckPath are the paths of the two webhooks.
@@ -114,12 +115,12 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 // settingsFor returns the settings with the Secret's keys of the Pod's quorum. It ignores a quorum
 // that does not exist, because the injection refuses it.
 func (p *Pods) settingsFor(ctx context.Context, namespace string, pod *corev1.Pod) (injection.Settings, error) {
-	meta := annotations.Metadata{Annotations: pod.Annotations, Labels: pod.Labels}
-	if wanted, errs := annotations.Wanted(meta); !wanted || len(errs) > 0 {
+	meta := podsettings.Metadata{Annotations: pod.Annotations, Labels: pod.Labels}
+	if wanted, errs := podsettings.Wanted(meta); !wanted || len(errs) > 0 {
 		return p.Settings, nil
 	}
 	settings, err := withAccess(ctx, p.Quorums, p.Settings, namespace, pod.Annotations)
-	name := annotations.QuorumOf(pod.Annotations)
+	name := podsettings.QuorumOf(pod.Annotations)
 	quorum, known := settings.Quorums[name]
 	if err != nil || !known || quorum.Forbidden {
 		return settings, err
@@ -134,7 +135,7 @@ func (p *Pods) settingsFor(ctx context.Context, namespace string, pod *corev1.Po
 // it.
 func withAccess(ctx context.Context, quorums Quorums, settings injection.Settings, namespace string,
 	podAnnotations map[string]string) (injection.Settings, error) {
-	name := annotations.QuorumOf(podAnnotations)
+	name := podsettings.QuorumOf(podAnnotations)
 	quorum, known := settings.Quorums[name]
 	if !known {
 		return settings, nil

@@ -15,12 +15,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/apiserver"
 )
-
-// tokenKey is the annotation of the Lease object that has the last token. The object's own counter,
-// spec.leaseTransitions, has only 32 bits.
-const tokenKey = "podlease.io/fencing-token" //nolint:gosec // a key, not a credential
 
 // maxToken bounds a token that comes from a clock. Tokens stay below 2^53, which JSON readers keep
 // exact, and the rest leaves room to count.
@@ -133,7 +130,7 @@ func nextToken(last uint64, now time.Time) uint64 {
 }
 
 func (l *lease) token() (uint64, error) {
-	text, found := l.Metadata.Annotations[tokenKey]
+	text, found := l.Metadata.Annotations[annotations.FencingToken]
 	if !found {
 		return 0, nil
 	}
@@ -141,7 +138,7 @@ func (l *lease) token() (uint64, error) {
 	if err != nil || token >= 1<<53-1 {
 		return 0, fmt.Errorf("lease %s/%s: annotation %s is %q, want an integer below 2^53: "+
 			"set it to the largest token so far",
-			l.Metadata.Namespace, l.Metadata.Name, tokenKey, text)
+			l.Metadata.Namespace, l.Metadata.Name, annotations.FencingToken, text)
 	}
 	return token, nil
 }
@@ -175,9 +172,9 @@ func (s *Source) withToken(old *lease, token uint64) *lease {
 	l := *old
 	l.APIVersion, l.Kind = "coordination.k8s.io/v1", "Lease"
 	l.Metadata.Name, l.Metadata.Namespace = s.name, s.cfg.Namespace
-	l.Metadata.Annotations = map[string]string{tokenKey: strconv.FormatUint(token, 10)}
+	l.Metadata.Annotations = map[string]string{annotations.FencingToken: strconv.FormatUint(token, 10)}
 	for k, v := range old.Metadata.Annotations {
-		if k != tokenKey {
+		if k != annotations.FencingToken {
 			l.Metadata.Annotations[k] = v
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"k8s.io/client-go/transport"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/apiserver"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -160,7 +161,8 @@ func TestNextRetriesConflictsUntilItsContextEnds(t *testing.T) {
 
 func TestNextRejectsAnInvalidCounter(t *testing.T) {
 	for _, text := range []string{"", "x", "-1", "9007199254740991", "99999999999999999999"} {
-		server := &fakeAPIServer{object: &lease{Metadata: metadata{Annotations: map[string]string{tokenKey: text}}}}
+		stored := metadata{Annotations: map[string]string{annotations.FencingToken: text}}
+		server := &fakeAPIServer{object: &lease{Metadata: stored}}
 		if token, err := newSource(t, server).Next(t.Context()); err == nil || token != 0 {
 			t.Errorf("annotation %q: token %d, error %v, want 0 and an error", text, token, err)
 		}

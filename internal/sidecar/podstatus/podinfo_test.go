@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+
+	"github.com/podlease/podlease/internal/annotations"
 )
 
 func TestDownwardFormat(t *testing.T) {
@@ -57,13 +59,13 @@ func newKubelet(t *testing.T) *kubelet {
 	return k
 }
 
-func (k *kubelet) write(t *testing.T, annotations, labels string) {
+func (k *kubelet) write(t *testing.T, annotated, labels string) {
 	t.Helper()
 	k.n++
 	name := fmt.Sprintf("..%d", k.n)
 	for _, err := range []error{
 		os.Mkdir(filepath.Join(k.dir, name), 0o700),
-		os.WriteFile(filepath.Join(k.dir, name, "annotations"), []byte(annotations), 0o600),
+		os.WriteFile(filepath.Join(k.dir, name, "annotations"), []byte(annotated), 0o600),
 		os.WriteFile(filepath.Join(k.dir, name, "labels"), []byte(labels), 0o600),
 		os.Symlink(name, filepath.Join(k.dir, "..new")),
 		os.Rename(filepath.Join(k.dir, "..new"), filepath.Join(k.dir, "..data")),
@@ -111,7 +113,7 @@ func TestWatchReportsEachChange(t *testing.T) {
 			time.Sleep(pollInterval)
 			synctest.Wait()
 			got := reports.all()
-			if len(got) != i+1 || got[i].Annotations[stepDownKey] != fmt.Sprint(i) ||
+			if len(got) != i+1 || got[i].Annotations[annotations.StepDown] != fmt.Sprint(i) ||
 				got[i].Labels[DefaultRoleLabel] != "standby" {
 				t.Fatalf("after change %d: reports %v, want one more, with the new step-down value and the role standby", i, got)
 			}

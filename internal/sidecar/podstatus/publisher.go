@@ -19,12 +19,13 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/apiserver"
 	"github.com/podlease/podlease/pkg/election"
 )
 
 // DefaultRoleLabel is the key of the role label, unless Config has another one.
-const DefaultRoleLabel = "podlease.io/role"
+const DefaultRoleLabel = annotations.Role
 
 // ErrPodGone means that the Pod was deleted, or that another Pod has its name.
 var ErrPodGone = errors.New("the Pod is gone")

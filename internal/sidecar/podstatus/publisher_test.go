@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -415,9 +416,9 @@ func TestOverwrittenLabelIsRestored(t *testing.T) {
 
 func TestDeletionCost(t *testing.T) {
 	for name, tc := range map[string]struct{ before, active, standby string }{
-		"template sets none":     {"", activeCost, ""},
+		"template sets none":     {"", annotations.ActiveCost, ""},
 		"template sets its own":  {"7", "7", "7"},
-		"from an earlier run":    {activeCost, activeCost, ""},
+		"from an earlier run":    {annotations.ActiveCost, annotations.ActiveCost, ""},
 		"template sets hundred":  {"100", "100", "100"},
 		"template sets negative": {"-1", "-1", "-1"},
 	} {
@@ -425,17 +426,17 @@ func TestDeletionCost(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p, c := newFakeAPIServer(), newFakeCandidate()
 				if tc.before != "" {
-					p.annotations[deletionCostKey] = tc.before
+					p.annotations[annotations.DeletionCost] = tc.before
 				}
 				startPublisher(t, p, c, false)
 				for range 2 {
 					synctest.Wait()
-					if got := p.annotation(deletionCostKey); got != tc.standby {
+					if got := p.annotation(annotations.DeletionCost); got != tc.standby {
 						t.Errorf("standby: %q, want %q", got, tc.standby)
 					}
 					c.elect(1)
 					synctest.Wait()
-					if got := p.annotation(deletionCostKey); got != tc.active {
+					if got := p.annotation(annotations.DeletionCost); got != tc.active {
 						t.Errorf("active: %q, want %q", got, tc.active)
 					}
 					c.lose()

@@ -7,11 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/pkg/election"
 )
-
-// reasonKey is the annotation that says, for people, why the Pod is not active.
-const reasonKey = "podlease.io/reason"
 
 const (
 	// reasonSettles is how long a reason must stay the same before the sidecar writes it, because a
@@ -89,7 +87,7 @@ func (p *Publisher) publishReason(ctx context.Context, src Source, lead election
 	go p.cancelWhenOutdated(patchCtx, cancel, src, role)
 	patch := map[string]any{"metadata": map[string]any{
 		"uid":         p.cfg.Pod.UID,
-		"annotations": map[string]any{reasonKey: annotationOf(lead.Reason)},
+		"annotations": map[string]any{annotations.Reason: annotationOf(lead.Reason)},
 	}}
 	err := p.cfg.API.Do(patchCtx, p.request(patchTimeout, patch, func() error { return p.outdated(src, role) }), nil)
 	switch {
@@ -114,7 +112,7 @@ func (p *Publisher) logReasonFailure(err error) {
 		log = log.V(1)
 	}
 	p.reason.failed = true
-	log.Info("annotation not written: the sidecar tries again", "annotation", reasonKey, "reason", err.Error())
+	log.Info("annotation not written: the sidecar tries again", "annotation", annotations.Reason, "reason", err.Error())
 }
 
 // annotationOf returns the annotation's value; nil removes the annotation.

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -24,7 +25,7 @@ func (c *fakeCandidate) heldBy(holder string) { c.standby(holder, "held by "+hol
 
 func expectReason(t *testing.T, p *fakeAPIServer, want string) {
 	t.Helper()
-	if got := p.annotation(reasonKey); got != want {
+	if got := p.annotation(annotations.Reason); got != want {
 		t.Errorf("reason is %q, want %q", got, want)
 	}
 }
@@ -32,7 +33,7 @@ func expectReason(t *testing.T, p *fakeAPIServer, want string) {
 func TestAHandOverCostsAStandbyOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := newFakeAPIServer(), newFakeCandidate()
-		p.annotations[reasonKey] = "from an earlier run"
+		p.annotations[annotations.Reason] = "from an earlier run"
 		c.standby("", "no quorum: 0 of 3 nodes answered")
 		startPublisher(t, p, c, false)
 		synctest.Wait()
@@ -93,7 +94,7 @@ func TestWritesOfAReasonThatKeepsChangingBecomeRarer(t *testing.T) {
 		for i := range 3600 {
 			c.standby("", "no quorum: "+strings.Repeat("x", i%1000+1))
 			time.Sleep(time.Second)
-			if i == 30 && p.annotation(reasonKey) == "" {
+			if i == 30 && p.annotation(annotations.Reason) == "" {
 				t.Error("no reason after 30 s")
 			}
 		}
@@ -130,7 +131,7 @@ func TestAReasonDoesNotDelayTheRole(t *testing.T) {
 		if pub.Failures() != 0 {
 			t.Errorf("%d failures of the role, want 0", pub.Failures())
 		}
-		p.annotate(reasonKey, "held by orders-0") // the API server applies the unanswered write late
+		p.annotate(annotations.Reason, "held by orders-0") // the API server applies the unanswered write late
 		time.Sleep(settles)
 		expectReason(t, p, "")
 		expectRole(t, p, "active")
@@ -164,7 +165,7 @@ func TestALongReasonIsShortened(t *testing.T) {
 		startPublisher(t, p, c, false)
 		c.standby("", "no quorum:"+strings.Repeat("é", 10000))
 		time.Sleep(settles)
-		got := p.annotation(reasonKey)
+		got := p.annotation(annotations.Reason)
 		if n := utf8.RuneCountInString(got); n != maxReason || !strings.HasSuffix(got, "é…") {
 			t.Errorf("%d characters, want %d: %.20q…", n, maxReason, got)
 		}

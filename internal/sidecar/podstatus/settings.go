@@ -6,14 +6,8 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/timing"
-)
-
-// Annotations that the sidecar reads while the Pod runs.
-const (
-	stepDownKey = "podlease.io/step-down"
-	pausedKey   = "podlease.io/paused"
-	priorityKey = "podlease.io/priority"
 )
 
 // stepDownPause is how long a candidate does not contend after the annotation asked it to step
@@ -54,17 +48,17 @@ func NewSettings(controls Controls, priority int, log logr.Logger) *Settings {
 
 // Apply applies the annotations that have changed since the last call. The first call ignores the
 // step-down annotation, because an earlier run of the sidecar has followed it.
-func (s *Settings) Apply(annotations map[string]string) {
-	s.applyPriority(annotations[priorityKey])
-	s.applyPaused(annotations[pausedKey])
-	s.applyStepDown(annotations[stepDownKey])
+func (s *Settings) Apply(annotated map[string]string) {
+	s.applyPriority(annotated[annotations.Priority])
+	s.applyPaused(annotated[annotations.Paused])
+	s.applyStepDown(annotated[annotations.StepDown])
 	s.applied = true
 }
 
 func (s *Settings) applyStepDown(value string) {
 	if s.applied && value != "" && value != s.stepDown {
-		s.log.Info("step-down requested: the annotation has a new value", "annotation", stepDownKey, "value", value)
-		s.report(stepDownKey, s.controls.StepDown(stepDownPause))
+		s.log.Info("step-down requested: the annotation has a new value", "annotation", annotations.StepDown, "value", value)
+		s.report(annotations.StepDown, s.controls.StepDown(stepDownPause))
 	}
 	s.stepDown = value
 }
@@ -72,7 +66,7 @@ func (s *Settings) applyStepDown(value string) {
 func (s *Settings) applyPaused(value string) {
 	paused := value == "true"
 	if !paused && value != "" && value != "false" {
-		s.refuse(pausedKey, value, `"true" or "false"`)
+		s.refuse(annotations.Paused, value, `"true" or "false"`)
 		return
 	}
 	if paused == s.paused {
@@ -80,12 +74,12 @@ func (s *Settings) applyPaused(value string) {
 	}
 	s.paused = paused
 	if paused {
-		s.log.Info("pausing: the annotation is true", "annotation", pausedKey)
-		s.report(pausedKey, s.controls.Pause())
+		s.log.Info("pausing: the annotation is true", "annotation", annotations.Paused)
+		s.report(annotations.Paused, s.controls.Pause())
 		return
 	}
-	s.log.Info("resuming: the annotation is no longer true", "annotation", pausedKey)
-	s.report(pausedKey, s.controls.Resume())
+	s.log.Info("resuming: the annotation is no longer true", "annotation", annotations.Paused)
+	s.report(annotations.Paused, s.controls.Resume())
 }
 
 func (s *Settings) applyPriority(value string) {
@@ -93,10 +87,10 @@ func (s *Settings) applyPriority(value string) {
 	if value != "" {
 		p, err := strconv.Atoi(value)
 		if err != nil || !timing.Priority(p).Valid() {
-			s.refuse(priorityKey, value, timing.PriorityAllowed)
+			s.refuse(annotations.Priority, value, timing.PriorityAllowed)
 			return
 		}
-		s.warn(priorityKey, value, timing.Priority(p).Warnings())
+		s.warn(annotations.Priority, value, timing.Priority(p).Warnings())
 		priority = timing.Priority(p).Effective()
 	}
 	if priority == s.priority {

@@ -9,6 +9,7 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/go-logr/logr/funcr"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -40,31 +41,33 @@ func TestLiveSettings(t *testing.T) {
 		want []string
 	}{
 		"step-down from an earlier run": {
-			[]values{{stepDownKey: "a"}, {stepDownKey: "a"}, {}}, nil,
+			[]values{{annotations.StepDown: "a"}, {annotations.StepDown: "a"}, {}}, nil,
 		},
 		"each new value steps down once": {
-			[]values{{}, {stepDownKey: "a"}, {stepDownKey: "a"}, {stepDownKey: "b"}, {}, {stepDownKey: "b"}},
+			[]values{{}, {annotations.StepDown: "a"}, {annotations.StepDown: "a"}, {annotations.StepDown: "b"}, {},
+				{annotations.StepDown: "b"}},
 			[]string{"step-down 5s", "step-down 5s", "step-down 5s"},
 		},
 		"paused from the start": {
-			[]values{{pausedKey: "true"}, {pausedKey: "true"}, {pausedKey: "false"}, {}},
+			[]values{{annotations.Paused: "true"}, {annotations.Paused: "true"}, {annotations.Paused: "false"}, {}},
 			[]string{"pause", "resume"},
 		},
 		"never paused": {
-			[]values{{}, {pausedKey: "false"}, {}}, nil,
+			[]values{{}, {annotations.Paused: "false"}, {}}, nil,
 		},
 		"wrong value of paused": {
-			[]values{{pausedKey: "true"}, {pausedKey: "yes"}}, []string{"pause"},
+			[]values{{annotations.Paused: "true"}, {annotations.Paused: "yes"}}, []string{"pause"},
 		},
 		"priority": {
-			[]values{{}, {priorityKey: "-100"}, {priorityKey: "-100"}, {priorityKey: "101"}, {priorityKey: "1.5"}, {}},
+			[]values{{}, {annotations.Priority: "-100"}, {annotations.Priority: "-100"}, {annotations.Priority: "101"},
+				{annotations.Priority: "1.5"}, {}},
 			[]string{"priority -100", "priority -5"},
 		},
 		"a positive priority acts as 0": {
-			[]values{{priorityKey: "100"}, {priorityKey: "1"}}, []string{"priority 0"},
+			[]values{{annotations.Priority: "100"}, {annotations.Priority: "1"}}, []string{"priority 0"},
 		},
 		"priority of the start": {
-			[]values{{priorityKey: "-5"}, {priorityKey: "-7"}}, []string{"priority -7"},
+			[]values{{annotations.Priority: "-5"}, {annotations.Priority: "-7"}}, []string{"priority -7"},
 		},
 		"other annotations": {
 			[]values{{}, {"podlease.io/fencing-token": "1"}}, nil,
@@ -88,7 +91,7 @@ func TestWrongLiveSettingIsLoggedOnce(t *testing.T) {
 	log := funcr.New(func(_, args string) { lines = append(lines, args) }, funcr.Options{})
 	s := NewSettings(&verbs{}, 0, log)
 	for range 3 {
-		s.Apply(map[string]string{priorityKey: "high", pausedKey: "maybe"})
+		s.Apply(map[string]string{annotations.Priority: "high", annotations.Paused: "maybe"})
 	}
 	if len(lines) != 2 {
 		t.Errorf("logged %q, want 2 lines", lines)

@@ -3,21 +3,9 @@ package podstatus
 import (
 	"strconv"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/pkg/election"
 )
-
-// Keys that the sidecar writes beside the role label.
-const (
-	fencingTokenKey = "podlease.io/fencing-token" //nolint:gosec // a key, not a credential
-	activeSinceKey  = "podlease.io/active-since"
-	activeCondition = "podlease.io/active"
-	deletionCostKey = "controller.kubernetes.io/pod-deletion-cost"
-)
-
-// activeCost makes Kubernetes delete the active Pod last when it scales down. It is the largest
-// value, and no template sets it on all Pods. So if the annotation has it, an earlier run of the
-// sidecar has written it.
-const activeCost = "2147483647"
 
 // state is what the sidecar publishes of a Leadership.
 type state struct {
@@ -41,27 +29,27 @@ func (p *Publisher) stateOf(l election.Leadership) state {
 // name. The API server merges conditions by type, so those of the kubelet stay. A patch that
 // changes the role removes the reason.
 func (p *Publisher) patch(want, before state, cost string) map[string]any {
-	annotations := map[string]any{fencingTokenKey: nil, activeSinceKey: nil}
+	annotated := map[string]any{annotations.FencingToken: nil, annotations.ActiveSince: nil}
 	if want.role != before.role {
-		annotations[reasonKey] = nil
+		annotated[annotations.Reason] = nil
 	}
 	if want.role == election.Active {
-		annotations[activeSinceKey] = want.since
+		annotated[annotations.ActiveSince] = want.since
 	}
 	if want.token != 0 {
-		annotations[fencingTokenKey] = strconv.FormatUint(want.token, 10)
+		annotated[annotations.FencingToken] = strconv.FormatUint(want.token, 10)
 	}
 	switch cost {
 	case costKeep:
 	case costRemove:
-		annotations[deletionCostKey] = nil
+		annotated[annotations.DeletionCost] = nil
 	default:
-		annotations[deletionCostKey] = cost
+		annotated[annotations.DeletionCost] = cost
 	}
 	patch := map[string]any{"metadata": map[string]any{
 		"uid":         p.cfg.Pod.UID,
 		"labels":      map[string]any{p.cfg.RoleLabel: want.role},
-		"annotations": annotations,
+		"annotations": annotated,
 	}}
 	if p.cfg.ReadinessGate {
 		patch["status"] = map[string]any{"conditions": []any{condition(want)}}
@@ -70,7 +58,9 @@ func (p *Publisher) patch(want, before state, cost string) map[string]any {
 }
 
 func condition(want state) map[string]any {
-	c := map[string]any{"type": activeCondition, "status": "False", "reason": "Standby", "lastTransitionTime": want.since}
+	c := map[string]any{
+		"type": annotations.ActiveCondition, "status": "False", "reason": "Standby", "lastTransitionTime": want.since,
+	}
 	if want.role == election.Active {
 		c["status"], c["reason"] = "True", "Active"
 	}
@@ -125,9 +115,9 @@ func (c *deletionCost) next(want state) string {
 	switch {
 	case !c.known || c.foreign:
 		return costKeep
-	case want.role == election.Active && c.value != activeCost:
-		return activeCost
-	case want.role != election.Active && c.value == activeCost:
+	case want.role == election.Active && c.value != annotations.ActiveCost:
+		return annotations.ActiveCost
+	case want.role != election.Active && c.value == annotations.ActiveCost:
 		return costRemove
 	}
 	return costKeep
@@ -135,8 +125,8 @@ func (c *deletionCost) next(want state) string {
 
 func (c *deletionCost) confirm(sent string, answer podMetadata) {
 	c.known = true
-	c.value = answer.Metadata.Annotations[deletionCostKey]
-	ours := c.value == "" || c.value == activeCost
+	c.value = answer.Metadata.Annotations[annotations.DeletionCost]
+	ours := c.value == "" || c.value == annotations.ActiveCost
 	// If the reply does not have the value that was sent, another program changes it. Then the sidecar
 	// must not send it again and again.
 	accepted := sent == costKeep || (sent == costRemove) == (c.value == "")

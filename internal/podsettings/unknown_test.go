@@ -1,4 +1,4 @@
-package annotations_test
+package podsettings_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // A client can send keys that Kubernetes would never store.
@@ -14,7 +15,7 @@ func TestUnknownKeysCostLittle(t *testing.T) {
 	for i := range 1000 {
 		keys[fmt.Sprintf("%s%d%s", annotations.Prefix, i, strings.Repeat("x", 1<<20/1000))] = ""
 	}
-	warnings := annotations.Unknown(annotations.Metadata{Annotations: keys, Labels: keys}, annotations.Installation{})
+	warnings := podsettings.Unknown(podsettings.Metadata{Annotations: keys, Labels: keys}, podsettings.Installation{})
 	if n := len(warnings); n != 10 {
 		t.Errorf("%d warnings, want 10", n)
 	}

@@ -1,11 +1,11 @@
-package annotations_test
+package podsettings_test
 
 import (
 	"runtime"
 	"strings"
 	"testing"
 
-	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // maxAllocated is much more than an allowed value needs, and much less than the controller's limit.
@@ -17,15 +17,15 @@ func FuzzEveryAnnotation(f *testing.F) {
 		"", "true", "10s", "1e999999999", "1E-999999999", "999999999999999999999Gi", "0.000000000000000000001",
 		"http://127.0.0.1:80/%zz", strings.Repeat("9", 250_000), strings.Repeat("1h", 100_000), strings.Repeat("é", 300),
 	} {
-		for i := range annotations.Keys() {
+		for i := range podsettings.Keys() {
 			f.Add(i, value)
 		}
 	}
 	f.Fuzz(func(t *testing.T, index int, value string) {
-		keys := annotations.Keys()
+		keys := podsettings.Keys()
 		key := keys[uint(index)%uint(len(keys))]
 		before := allocated()
-		_, warnings, errs := annotations.Parse(metadata(key.Short(), value), installation)
+		_, warnings, errs := podsettings.Parse(metadata(key.Short(), value), installation)
 		message := aggregate(errs) + strings.Join(warnings, "")
 		if got := allocated() - before; got > maxAllocated {
 			t.Errorf("%s=%.40q: parsing allocated %d bytes", key.Short(), value, got)

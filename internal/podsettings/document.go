@@ -1,12 +1,12 @@
-package annotations
+package podsettings
 
 import (
 	"fmt"
 	"strings"
 )
 
-const documentHead = "<!-- Generated from internal/annotations: change it there and run " +
-	"go test ./internal/annotations -update -->\n" + `# Annotations
+const documentHead = "<!-- Generated from internal/podsettings: change it there and run " +
+	"go test ./internal/podsettings -update -->\n" + `# Annotations
 
 All keys begin with ` + "`podlease.io/`" + `. Write them on the **Pod template**
 (` + "`spec.template.metadata.annotations`" + `), not on the Deployment itself. Values are strings: write
@@ -73,7 +73,7 @@ func section(b *strings.Builder, title, about string, author Author) {
 	b.WriteString("| annotation | default | allowed | meaning |\n| --- | --- | --- | --- |\n")
 	for _, k := range table {
 		if k.Author == author {
-			_, _ = fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", k.Name, k.Default, k.allowed(), k.Meaning)
+			_, _ = fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", k.Name, k.defaultText(), k.allowed(), k.Meaning)
 		}
 	}
 }
@@ -83,6 +83,16 @@ func kind(k Key) string {
 		return "label"
 	}
 	return "annotation"
+}
+
+func (k Key) defaultText() string {
+	switch {
+	case k.Builtin == "":
+		return k.Default
+	case k.Chart != "":
+		return "the chart's, else `" + k.Builtin + "`"
+	}
+	return "`" + k.Builtin + "`"
 }
 
 func (k Key) allowed() string {

@@ -1,4 +1,4 @@
-package annotations
+package podsettings
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/timing"
 )
 
@@ -124,18 +125,18 @@ func checkName(v string) error {
 }
 
 func checkWait(v string) error {
-	if v == WaitForever || durationFrom(0)(v) == nil {
+	if v == annotations.WaitForever || durationFrom(0)(v) == nil {
 		return nil
 	}
-	return fmt.Errorf("must be %q or a duration such as 30s or 0s", WaitForever)
+	return fmt.Errorf("must be %q or a duration such as 30s or 0s", annotations.WaitForever)
 }
 
 func checkAppHealth(v string) error {
-	if v == Auto || v == Off || isLoopbackURL(v) {
+	if v == annotations.Auto || v == annotations.Off || isLoopbackURL(v) {
 		return nil
 	}
 	return fmt.Errorf("must be %q, %q, or an http://, https:// or tcp:// address on loopback with a port, "+
-		"such as http://127.0.0.1:8080/healthz", Auto, Off)
+		"such as http://127.0.0.1:8080/healthz", annotations.Auto, annotations.Off)
 }
 
 func isLoopbackURL(v string) bool {

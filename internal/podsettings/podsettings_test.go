@@ -1,4 +1,4 @@
-package annotations_test
+package podsettings_test
 
 import (
 	"encoding/json"
@@ -11,15 +11,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
 	"github.com/podlease/podlease/internal/timing"
 )
 
 var update = flag.Bool("update", false, "write the generated documentation")
 
-var installation = annotations.Installation{Quorums: []string{"default", "eu"}, RestartAllContainers: true}
+var installation = podsettings.Installation{Quorums: []string{"default", "eu"}, RestartAllContainers: true}
 
-func metadata(pairs ...string) annotations.Metadata {
-	m := annotations.Metadata{Namespace: "shop", Annotations: map[string]string{annotations.Inject: "true"}}
+func metadata(pairs ...string) podsettings.Metadata {
+	m := podsettings.Metadata{Namespace: "shop", Annotations: map[string]string{annotations.Inject: "true"}}
 	for i := 0; i < len(pairs); i += 2 {
 		m.Annotations[annotations.Prefix+pairs[i]] = pairs[i+1]
 	}
@@ -28,7 +29,7 @@ func metadata(pairs ...string) annotations.Metadata {
 
 func TestDocumentationIsUpToDate(t *testing.T) {
 	const path = "../../docs/annotations.md"
-	want := annotations.Markdown()
+	want := podsettings.Markdown()
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o600); err != nil {
 			t.Fatal(err)
@@ -39,12 +40,12 @@ func TestDocumentationIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("%s is out of date: run go test ./internal/annotations -update", path)
+		t.Errorf("%s is out of date: run go test ./internal/podsettings -update", path)
 	}
 }
 
 func TestDefaults(t *testing.T) {
-	s, warnings, errs := annotations.Parse(metadata(), installation)
+	s, warnings, errs := podsettings.Parse(metadata(), installation)
 	if len(errs) > 0 || len(warnings) > 0 {
 		t.Fatalf("errors %v, warnings %v, want none", errs, warnings)
 	}
@@ -103,7 +104,7 @@ func TestErrorNamesTheKeyTheValueAndTheAllowedValues(t *testing.T) {
 		{"memory", "1Mi", "at least 16Mi"},
 		{"paused", "yes", `"true", "false"`},
 	} {
-		_, _, errs := annotations.Parse(metadata(c.key, c.value), installation)
+		_, _, errs := podsettings.Parse(metadata(c.key, c.value), installation)
 		message := aggregate(errs)
 		for _, part := range []string{"metadata.annotations[podlease.io/" + c.key + "]", `"` + c.value + `"`, c.allowed} {
 			if !strings.Contains(message, part) {
@@ -114,11 +115,11 @@ func TestErrorNamesTheKeyTheValueAndTheAllowedValues(t *testing.T) {
 }
 
 func TestEveryKeyThatPodleaseChecksRefusesNonsense(t *testing.T) {
-	for _, k := range annotations.Keys() {
-		if k.Author == annotations.Podlease || k.Name == annotations.StepDown || k.Name == annotations.Inject {
+	for _, k := range podsettings.Keys() {
+		if k.Author == podsettings.Podlease || k.Name == annotations.StepDown || k.Name == annotations.Inject {
 			continue
 		}
-		_, _, errs := annotations.Parse(metadata(k.Short(), " ~ "), installation)
+		_, _, errs := podsettings.Parse(metadata(k.Short(), " ~ "), installation)
 		if len(errs) == 0 {
 			t.Errorf("%s accepts nonsense", k.Name)
 		}
@@ -151,14 +152,14 @@ func TestWanted(t *testing.T) {
 		},
 		"wrong label": {label: "1", wrong: `metadata.labels[podlease.io/inject]: Unsupported value: "1"`},
 	} {
-		m := annotations.Metadata{Annotations: labels{}, Labels: labels{}}
+		m := podsettings.Metadata{Annotations: labels{}, Labels: labels{}}
 		if c.annotation != "" {
 			m.Annotations[annotations.Inject] = c.annotation
 		}
 		if c.label != "" {
 			m.Labels[annotations.Inject] = c.label
 		}
-		got, errs := annotations.Wanted(m)
+		got, errs := podsettings.Wanted(m)
 		if got != c.want && c.wrong == "" {
 			t.Errorf("%s: wanted %v", name, got)
 		}
@@ -171,7 +172,7 @@ func TestWanted(t *testing.T) {
 func TestPodHasPriorityOverChartAndDefaults(t *testing.T) {
 	inst := installation
 	inst.Defaults = map[string]string{annotations.TTL: "20s", annotations.LogLevel: "debug", annotations.CPU: "50m"}
-	s, _, errs := annotations.Parse(metadata("log-level", "info", "priority", "-5"), inst)
+	s, _, errs := podsettings.Parse(metadata("log-level", "info", "priority", "-5"), inst)
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -184,16 +185,16 @@ func TestPodHasPriorityOverChartAndDefaults(t *testing.T) {
 }
 
 func TestPositivePriorityActsAsZero(t *testing.T) {
-	defaults, err := annotations.ChartDefaults(map[string]string{"priority": "7"})
+	defaults, err := podsettings.ChartDefaults(map[string]string{"priority": "7"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	inst := installation
 	inst.Defaults = defaults
-	for warning, m := range map[string]annotations.Metadata{
+	for warning, m := range map[string]podsettings.Metadata{
 		"priority 7 acts as 0": metadata(), "priority 100 acts as 0": metadata("priority", "100"),
 	} {
-		s, warnings, errs := annotations.Parse(m, inst)
+		s, warnings, errs := podsettings.Parse(m, inst)
 		if len(errs) > 0 {
 			t.Fatal(errs)
 		}
@@ -204,7 +205,7 @@ func TestPositivePriorityActsAsZero(t *testing.T) {
 }
 
 func TestRestartRaisesDefaultsAndRefusesShortStopBudgets(t *testing.T) {
-	s, _, errs := annotations.Parse(metadata("on-loss", "restart"), installation)
+	s, _, errs := podsettings.Parse(metadata("on-loss", "restart"), installation)
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -213,17 +214,17 @@ func TestRestartRaisesDefaultsAndRefusesShortStopBudgets(t *testing.T) {
 	}
 	inst := installation
 	inst.Defaults = map[string]string{annotations.TTL: "10s", annotations.StopBudget: "1s"}
-	if s, _, errs = annotations.Parse(metadata("on-loss", "restart"), inst); len(errs) > 0 ||
+	if s, _, errs = podsettings.Parse(metadata("on-loss", "restart"), inst); len(errs) > 0 ||
 		s.Timing.TTL != 15*time.Second || s.Timing.StopBudget != 4*time.Second {
 		t.Errorf("short defaults of the chart: %+v, %v, want a TTL of 15s and a stop budget of 4s", s, errs)
 	}
-	_, _, errs = annotations.Parse(metadata("on-loss", "restart", "stop-budget", "3s"), installation)
+	_, _, errs = podsettings.Parse(metadata("on-loss", "restart", "stop-budget", "3s"), installation)
 	if message := aggregate(errs); !strings.Contains(
 		message, `podlease.io/stop-budget]: Invalid value: "3s": must be at least 3.5s`,
 	) {
 		t.Errorf("message %q, want it to name podlease.io/stop-budget, 3s and the minimum 3.5s", message)
 	}
-	_, _, errs = annotations.Parse(metadata("on-loss", "restart", "stop-budget", "3500ms"), installation)
+	_, _, errs = podsettings.Parse(metadata("on-loss", "restart", "stop-budget", "3500ms"), installation)
 	if len(errs) > 0 {
 		t.Error(errs)
 	}
@@ -232,7 +233,7 @@ func TestRestartRaisesDefaultsAndRefusesShortStopBudgets(t *testing.T) {
 func TestRestartNeedsARecentKubernetes(t *testing.T) {
 	inst := installation
 	inst.RestartAllContainers = false
-	_, _, errs := annotations.Parse(metadata("on-loss", "restart"), inst)
+	_, _, errs := podsettings.Parse(metadata("on-loss", "restart"), inst)
 	if message := aggregate(errs); !strings.Contains(message, "needs Kubernetes 1.36") {
 		t.Errorf("message %q, want it to name Kubernetes 1.36", message)
 	}
@@ -242,10 +243,10 @@ func TestQuarantineBoundsTTL(t *testing.T) {
 	minute := time.Minute
 	inst := installation
 	inst.Quarantine = &minute
-	if _, _, errs := annotations.Parse(metadata("ttl", "60s"), inst); len(errs) > 0 {
+	if _, _, errs := podsettings.Parse(metadata("ttl", "60s"), inst); len(errs) > 0 {
 		t.Error(errs)
 	}
-	if _, _, errs := annotations.Parse(metadata("ttl", "61s"), inst); len(errs) == 0 {
+	if _, _, errs := podsettings.Parse(metadata("ttl", "61s"), inst); len(errs) == 0 {
 		t.Error("Parse accepted a TTL above the quarantine")
 	}
 }
@@ -269,7 +270,7 @@ func TestCrossNamespaceLocks(t *testing.T) {
 			if cross {
 				want = c.together
 			}
-			if _, _, errs := annotations.Parse(metadata("lock", c.lock), inst); (len(errs) == 0) != want {
+			if _, _, errs := podsettings.Parse(metadata("lock", c.lock), inst); (len(errs) == 0) != want {
 				t.Errorf("%s with crossNamespace=%v: %v, want allowed %v", c.lock, cross, errs, want)
 			}
 		}
@@ -282,7 +283,7 @@ func TestWarnings(t *testing.T) {
 		annotations.Prefix + "rol": "x", annotations.TTL: "3s", annotations.Role: "standby", annotations.Injected: "true",
 		"app": "x",
 	}
-	_, warnings, errs := annotations.Parse(m, installation)
+	_, warnings, errs := podsettings.Parse(m, installation)
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -303,10 +304,10 @@ func TestWarnings(t *testing.T) {
 }
 
 func TestIgnoredWithoutInject(t *testing.T) {
-	m := annotations.Metadata{Annotations: map[string]string{
+	m := podsettings.Metadata{Annotations: map[string]string{
 		annotations.Lock: "shop/x", annotations.Prefix + "injetc": "true", annotations.Status: "{}",
 	}}
-	got := strings.Join(annotations.Ignored(m, installation), "\n")
+	got := strings.Join(podsettings.Ignored(m, installation), "\n")
 	want := "podlease.io/lock does nothing without podlease.io/inject: \"true\"\n" +
 		"annotation podlease.io/injetc is not known to podlease: did you mean podlease.io/inject?"
 	if got != want {
@@ -317,29 +318,29 @@ func TestIgnoredWithoutInject(t *testing.T) {
 func TestErrorHasThePathOfTheTemplate(t *testing.T) {
 	m := metadata("ttl", "x")
 	m.Path = field.NewPath("spec", "template", "metadata")
-	_, _, errs := annotations.Parse(m, installation)
+	_, _, errs := podsettings.Parse(m, installation)
 	if message := aggregate(errs); !strings.HasPrefix(message, "spec.template.metadata.annotations[podlease.io/ttl]") {
 		t.Errorf("message %q, want it to begin with the path in the Pod template", message)
 	}
 }
 
 func TestChartDefaults(t *testing.T) {
-	got, err := annotations.ChartDefaults(map[string]string{"ttl": "12s", "cpu": "", "renewInterval": "2s"})
+	got, err := podsettings.ChartDefaults(map[string]string{"ttl": "12s", "cpu": "", "renewInterval": "2s"})
 	if err != nil || len(got) != 2 || got[annotations.TTL] != "12s" || got[annotations.RenewInterval] != "2s" {
 		t.Errorf("got %v, %v, want ttl 12s and renewInterval 2s", got, err)
 	}
-	if _, err = annotations.ChartDefaults(map[string]string{"ttl": "12"}); err == nil || !strings.Contains(
+	if _, err = podsettings.ChartDefaults(map[string]string{"ttl": "12"}); err == nil || !strings.Contains(
 		err.Error(), "sidecar.ttl",
 	) {
 		t.Errorf("error %v, want it to name sidecar.ttl", err)
 	}
-	if _, err = annotations.ChartDefaults(map[string]string{"tll": "12s"}); err == nil {
+	if _, err = podsettings.ChartDefaults(map[string]string{"tll": "12s"}); err == nil {
 		t.Error("ChartDefaults accepted an unknown default")
 	}
 }
 
 func TestSchemaHasEveryChartValue(t *testing.T) {
-	raw, err := json.Marshal(annotations.Schema())
+	raw, err := json.Marshal(podsettings.Schema())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -358,7 +359,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("1h", "-1s", "0", "1ns", "exec")
 	f.Fuzz(func(t *testing.T, ttl, renew, budget, timeout, loss string) {
 		m := metadata("ttl", ttl, "renew-interval", renew, "stop-budget", budget, "node-timeout", timeout, "on-loss", loss)
-		s, _, errs := annotations.Parse(m, installation)
+		s, _, errs := podsettings.Parse(m, installation)
 		if len(errs) > 0 {
 			return
 		}

@@ -1,4 +1,4 @@
-package annotations
+package podsettings
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/timing"
 )
 
@@ -17,7 +18,7 @@ const (
 	restartMinStopBudget = 3500 * time.Millisecond
 )
 
-func keyOf(s timing.Setting) string { return Prefix + string(s) }
+func keyOf(s timing.Setting) string { return annotations.Prefix + string(s) }
 
 // times returns the times that the sidecar gets as flags.
 func (p *parser) times() timing.Given {
@@ -51,10 +52,10 @@ func (p *parser) checkTiming(s *Set) {
 	if v := p.times().Check(); v != nil {
 		p.refuseTime(s.Timing, v.Cause(p.podSets), "want "+v.Want(timeName))
 	}
-	if s.OnLoss == OnLossRestart && s.Timing.StopBudget < restartMinStopBudget {
+	if s.OnLoss == annotations.OnLossRestart && s.Timing.StopBudget < restartMinStopBudget {
 		p.refuseTime(s.Timing, timing.StopBudget, fmt.Sprintf(
 			"must be at least %v with %s: %q, because the kubelet needs up to 3s to end all containers",
-			restartMinStopBudget, OnLoss, OnLossRestart))
+			restartMinStopBudget, annotations.OnLoss, annotations.OnLossRestart))
 	}
 }
 

@@ -1,4 +1,4 @@
-package annotations
+package podsettings
 
 import (
 	"fmt"
@@ -11,15 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/timing"
-)
-
-// Defaults of settings that are not flags of the sidecar.
-const (
-	defaultQuorum   = "default"
-	defaultHTTPPort = 8484
-	defaultCPU      = "100m"
-	defaultMemory   = "64Mi"
 )
 
 // Installation has the settings of one installation of podlease.
@@ -31,12 +24,12 @@ type Installation struct {
 	// Quarantine is the quarantine of all sidecars. With nil, the default of the sidecar's flag
 	// applies; zero turns the quarantine off.
 	Quarantine *time.Duration
-	// CrossNamespaceLocks allows locks that begin with [SharedLocks].
+	// CrossNamespaceLocks allows locks that begin with [annotations.SharedLocks].
 	CrossNamespaceLocks bool
 	// RestartAllContainers means that the cluster supports the restart rule of that name, which needs
 	// Kubernetes 1.36 or later.
 	RestartAllContainers bool
-	// RoleLabel is the key of the role label; empty means [Role].
+	// RoleLabel is the key of the role label; empty means [annotations.Role].
 	RoleLabel string
 }
 
@@ -70,6 +63,9 @@ type Set struct {
 	values map[string]string
 }
 
+// Value returns the value of a key, so that a setting needs no field of its own.
+func (s *Set) Value(key string) string { return ValueIn(s.values, key) }
+
 // Flags returns the sidecar's flags that the Pod or the installation sets, in the order of the
 // documentation.
 func (s *Set) Flags() []string {
@@ -85,9 +81,9 @@ func (s *Set) Flags() []string {
 // Wanted reports whether a Pod asks for the sidecar, with an annotation or a label. If one of them
 // is "false", the Pod gets no sidecar. Any other value than "true" and "false" is an error.
 func Wanted(m Metadata) (bool, field.ErrorList) {
-	key := mustFind(Inject)
+	key := mustFind(annotations.Inject)
 	var errs field.ErrorList
-	if m.Annotations[Inject] == False || m.Labels[Inject] == False {
+	if m.Annotations[annotations.Inject] == annotations.False || m.Labels[annotations.Inject] == annotations.False {
 		return false, nil
 	}
 	wanted := false
@@ -95,14 +91,14 @@ func Wanted(m Metadata) (bool, field.ErrorList) {
 		where  string
 		values map[string]string
 	}{{"annotations", m.Annotations}, {"labels", m.Labels}} {
-		v, ok := at.values[Inject]
+		v, ok := at.values[annotations.Inject]
 		if !ok {
 			continue
 		}
 		if key.Check(v) != nil {
-			errs = append(errs, field.NotSupported(m.path().Child(at.where).Key(Inject), shorten(v), key.Values))
+			errs = append(errs, field.NotSupported(m.path().Child(at.where).Key(annotations.Inject), shorten(v), key.Values))
 		}
-		wanted = wanted || v == True
+		wanted = wanted || v == annotations.True
 	}
 	return wanted, errs
 }
@@ -128,8 +124,8 @@ func Parse(m Metadata, inst Installation) (*Set, []string, field.ErrorList) {
 func Ignored(m Metadata, inst Installation) []string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(m.Annotations)) {
-		if k, ok := Find(name); ok && k.Author != Podlease && name != Inject {
-			out = append(out, fmt.Sprintf("%s does nothing without %s: \"true\"", name, Inject))
+		if k, ok := Find(name); ok && k.Author != Podlease && name != annotations.Inject {
+			out = append(out, fmt.Sprintf("%s does nothing without %s: \"true\"", name, annotations.Inject))
 		}
 	}
 	return append(out, Unknown(m, inst)...)
@@ -188,41 +184,36 @@ func shorten(v string) string {
 }
 
 func (p *parser) build() *Set {
-	if p.values[OnLoss] == OnLossRestart {
+	if p.values[annotations.OnLoss] == annotations.OnLossRestart {
 		p.applyRestartDefaults()
 	}
-	port, _ := strconv.ParseInt(p.or(HTTPPort, strconv.Itoa(defaultHTTPPort)), 10, 32)
+	port, _ := strconv.ParseInt(p.value(annotations.HTTPPort), 10, 32)
 	return &Set{
-		Lock:         p.values[Lock],
-		Quorum:       p.or(Quorum, defaultQuorum),
-		AppHealth:    p.or(AppHealth, Auto),
-		AppContainer: p.values[AppContainer],
-		Readiness:    p.or(Readiness, ReadinessParticipating),
-		OnLoss:       p.or(OnLoss, None),
-		Wait:         p.or(Wait, WaitForever),
-		RunID:        p.values[RunID],
-		Fencing:      p.or(Fencing, FencingRedis),
+		Lock:         p.values[annotations.Lock],
+		Quorum:       p.value(annotations.Quorum),
+		AppHealth:    p.value(annotations.AppHealth),
+		AppContainer: p.values[annotations.AppContainer],
+		Readiness:    p.value(annotations.Readiness),
+		OnLoss:       p.value(annotations.OnLoss),
+		Wait:         p.value(annotations.Wait),
+		RunID:        p.values[annotations.RunID],
+		Fencing:      p.value(annotations.Fencing),
 		HTTPPort:     int32(port),
-		CPU:          quantity(p.or(CPU, defaultCPU), defaultCPU),
-		Memory:       quantity(p.or(Memory, defaultMemory), defaultMemory),
+		CPU:          p.quantity(annotations.CPU),
+		Memory:       p.quantity(annotations.Memory),
 		Timing:       p.times().Times(),
 		values:       p.values,
 	}
 }
 
-func (p *parser) or(key, fallback string) string {
-	if v, ok := p.values[key]; ok {
-		return v
-	}
-	return fallback
-}
+func (p *parser) value(key string) string { return ValueIn(p.values, key) }
 
 // quantity parses a value. The Pod's value was checked, but that of the installation may be wrong:
 // then the built-in default applies.
-func quantity(v, fallback string) resource.Quantity {
-	q, err := resource.ParseQuantity(v)
+func (p *parser) quantity(key string) resource.Quantity {
+	q, err := resource.ParseQuantity(p.value(key))
 	if err != nil {
-		return resource.MustParse(fallback)
+		return resource.MustParse(mustFind(key).Builtin)
 	}
 	return q
 }
@@ -235,46 +226,51 @@ func (p *parser) given(key string) bool {
 // checkReferences checks that the quorum exists, and that the Pod may use the lock's namespace.
 func (p *parser) checkReferences(s *Set) {
 	if !slices.Contains(p.inst.Quorums, s.Quorum) {
-		p.errs = append(p.errs, field.NotSupported(p.at(Quorum), s.Quorum, p.inst.Quorums))
+		p.errs = append(p.errs, field.NotSupported(p.at(annotations.Quorum), s.Quorum, p.inst.Quorums))
 	}
-	shared := p.inst.CrossNamespaceLocks && strings.HasPrefix(s.Lock, SharedLocks)
+	shared := p.inst.CrossNamespaceLocks && strings.HasPrefix(s.Lock, annotations.SharedLocks)
 	if s.Lock == "" || shared || strings.HasPrefix(s.Lock, p.Namespace+"/") {
 		return
 	}
-	p.errs = append(p.errs, field.Invalid(p.at(Lock), s.Lock, fmt.Sprintf(
+	p.errs = append(p.errs, field.Invalid(p.at(annotations.Lock), s.Lock, fmt.Sprintf(
 		"must begin with the Pod's namespace, for example %q; with locks.crossNamespace=true in the chart, "+
 			"several namespaces can share a lock such as %q",
-		p.Namespace+"/"+lastPart(s.Lock), SharedLocks+lastPart(s.Lock))))
+		p.Namespace+"/"+lastPart(s.Lock), annotations.SharedLocks+lastPart(s.Lock))))
 }
 
 func lastPart(lock string) string { return lock[strings.LastIndex(lock, "/")+1:] }
 
 func (p *parser) checkLoss(s *Set) {
-	if s.OnLoss == OnLossRestart && !p.inst.RestartAllContainers {
-		p.errs = append(p.errs, field.Invalid(p.at(OnLoss), s.OnLoss,
+	if s.OnLoss == annotations.OnLossRestart && !p.inst.RestartAllContainers {
+		p.errs = append(p.errs, field.Invalid(p.at(annotations.OnLoss), s.OnLoss,
 			`needs Kubernetes 1.36 or later; allowed here: "none", "exit", "exec"`))
 	}
-	if s.OnLoss != OnLossExec && s.RunID != "" {
-		p.errs = append(p.errs, field.Invalid(p.at(RunID), s.RunID, fmt.Sprintf(
-			"needs %s: %q, because only podlease exec notices that the work has succeeded", OnLoss, OnLossExec)))
+	if s.OnLoss != annotations.OnLossExec && s.RunID != "" {
+		p.errs = append(p.errs, field.Invalid(p.at(annotations.RunID), s.RunID, fmt.Sprintf(
+			"needs %s: %q, because only podlease exec notices that the work has succeeded",
+			annotations.OnLoss, annotations.OnLossExec)))
 	}
-	if s.OnLoss != OnLossExec && p.given(Wait) {
-		p.warnings = append(p.warnings, fmt.Sprintf("%s does nothing without %s: %q", Wait, OnLoss, OnLossExec))
+	if s.OnLoss != annotations.OnLossExec && p.given(annotations.Wait) {
+		p.warnings = append(p.warnings, fmt.Sprintf("%s does nothing without %s: %q",
+			annotations.Wait, annotations.OnLoss, annotations.OnLossExec))
 	}
 }
 
 // applyPriority replaces a deprecated priority, because not every version of the sidecar accepts it.
 func (p *parser) applyPriority() {
-	if n, err := strconv.Atoi(p.values[Priority]); err == nil {
-		p.values[Priority] = strconv.Itoa(timing.Priority(n).Effective())
+	if n, err := strconv.Atoi(p.values[annotations.Priority]); err == nil {
+		p.values[annotations.Priority] = strconv.Itoa(timing.Priority(n).Effective())
 		p.warnings = append(p.warnings, timing.Priority(n).Warnings()...)
 	}
 }
 
 // QuorumOf returns the quorum of a Pod with these annotations.
-func QuorumOf(given map[string]string) string {
-	if q, ok := given[Quorum]; ok {
-		return q
+func QuorumOf(given map[string]string) string { return ValueIn(given, annotations.Quorum) }
+
+// ValueIn returns the value of a key in a Pod's annotations, or else its [Key.Builtin].
+func ValueIn(given map[string]string, key string) string {
+	if v, ok := given[key]; ok {
+		return v
 	}
-	return defaultQuorum
+	return mustFind(key).Builtin
 }

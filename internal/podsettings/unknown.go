@@ -1,10 +1,12 @@
-package annotations
+package podsettings
 
 import (
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/podlease/podlease/internal/annotations"
 )
 
 const (
@@ -35,14 +37,14 @@ func Unknown(m Metadata, inst Installation) []string {
 }
 
 func unknownAnnotation(name string) string {
-	if _, known := Find(name); known || !strings.HasPrefix(name, Prefix) {
+	if _, known := Find(name); known || !strings.HasPrefix(name, annotations.Prefix) {
 		return ""
 	}
 	return unknown("annotation", name)
 }
 
 func unknownLabel(name, roleLabel string) string {
-	if !strings.HasPrefix(name, Prefix) || name == roleLabel {
+	if !strings.HasPrefix(name, annotations.Prefix) || name == roleLabel {
 		return ""
 	}
 	switch k, known := Find(name); {
@@ -63,7 +65,7 @@ func unknown(kind, name string) string {
 
 // Nearest returns the most similar key that users write.
 func Nearest(name string) string {
-	best, least := Inject, len(name)+len(Inject)
+	best, least := annotations.Inject, len(name)+len(annotations.Inject)
 	for _, k := range table {
 		if k.Author == Podlease {
 			continue
