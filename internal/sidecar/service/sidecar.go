@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/logging"
 	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
@@ -40,11 +42,15 @@ type sidecar struct {
 }
 
 // Run runs the sidecar until ctx ends, and then shuts it down.
-func Run(ctx context.Context, opt *config.Config, build statusapi.Build, log logr.Logger) error {
+func Run(ctx context.Context, opt *config.Config, build statusapi.Build, stderr *logging.Writer) error {
+	log := opt.Logging.Logger(stderr)
+	stderr.ReportTo(log)
+	slog.SetDefault(slog.New(logr.ToSlogHandler(log))) // net/http would write to standard error itself
 	s := &sidecar{
 		opt: opt, log: log,
 		metrics: statusapi.NewMetrics(build), detector: newLossDetector(opt.Lease.StopBudget),
 	}
+	s.metrics.CountDroppedLines(stderr.Dropped)
 	for _, step := range []func(context.Context) error{s.listen, s.openNodes, s.makeCandidate} {
 		if err := step(ctx); err != nil {
 			s.close()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/logging"
 )
 
 // sameSignal is how long after the first signal another one counts as the same. For example,
@@ -32,7 +33,9 @@ func Main(version string) int {
 		for first := time.Now(); time.Since(first) < sameSignal; {
 			<-signals
 		}
-		fmt.Fprintln(os.Stderr, program+": stopped by a second signal: a lease that was not released expires by itself")
+		stderr := logging.NewWriter(os.Stderr)
+		fmt.Fprintln(stderr, program+": stopped by a second signal: a lease that was not released expires by itself")
+		stderr.Flush()
 		os.Exit(exit.Other)
 	}()
 	return Run(ctx, version, os.Args[1:], os.Environ(), os.Stdout, os.Stderr)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/logging"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/service"
@@ -20,14 +21,18 @@ const program = config.Program
 // Run runs one command line and returns the exit code. version is empty unless this is a release.
 func Run(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
 	build := buildInfo(version)
-	err := dispatch(ctx, build, args, env, stdout, stderr)
+	log := logging.NewWriter(stderr)
+	defer log.Flush()
+	err := dispatch(ctx, build, args, env, stdout, log)
 	if errors.Is(err, settings.ErrVersion) {
 		err = writeVersion(stdout, build)
 	}
-	return exit.Report(err, program, stderr)
+	return exit.Report(err, program, log)
 }
 
-func dispatch(ctx context.Context, build statusapi.Build, args, env []string, stdout, stderr io.Writer) error {
+func dispatch(
+	ctx context.Context, build statusapi.Build, args, env []string, stdout io.Writer, stderr *logging.Writer,
+) error {
 	if len(args) > 0 && isSubcommand(args[0]) {
 		return askSidecar(ctx, args[0], args[1:], env, stdout)
 	}
@@ -44,7 +49,7 @@ func dispatch(ctx context.Context, build statusapi.Build, args, env []string, st
 		return err
 	}
 	tuneMemory()
-	return service.Run(ctx, opt, build, opt.Logging.Logger(stderr))
+	return service.Run(ctx, opt, build, stderr)
 }
 
 // oneLine replaces line breaks, because a message may contain a value with line breaks.

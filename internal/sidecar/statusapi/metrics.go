@@ -38,6 +38,7 @@ type Build struct {
 type Metrics struct {
 	build                    Build
 	acquire, renew, demotion *histogram
+	droppedLines             func() uint64
 
 	mu     sync.Mutex
 	source MetricsSource // nil before Watch
@@ -52,7 +53,7 @@ var demotionBuckets = []float64{.001, .005, .01, .025, .05, .1, .25, .5, 1, 2.5,
 // NewMetrics returns the metrics of a candidate that does not exist yet: see Watch.
 func NewMetrics(build Build) *Metrics {
 	return &Metrics{
-		build:   build,
+		build: build, droppedLines: func() uint64 { return 0 },
 		acquire: newHistogram(roundBuckets), renew: newHistogram(roundBuckets), demotion: newHistogram(demotionBuckets),
 	}
 }
@@ -63,6 +64,9 @@ func (m *Metrics) Watch(source MetricsSource, label LabelStatus) {
 	defer m.mu.Unlock()
 	m.source, m.label = source, label
 }
+
+// CountDroppedLines names the counter of lost log lines. Call it before the first scrape.
+func (m *Metrics) CountDroppedLines(count func() uint64) { m.droppedLines = count }
 
 // ObserveAcquire records an attempt that acquired the lease.
 func (m *Metrics) ObserveAcquire(d time.Duration) { m.acquire.observe(d) }
@@ -86,6 +90,8 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	p.histogram("podlease_renew_duration_seconds", "Duration of renewals, until a quorum confirmed them.", m.renew)
 	p.histogram("podlease_demotion_duration_seconds",
 		"Time from the end of being active until the lease is released or left to expire.", m.demotion)
+	p.family("podlease_log_lines_dropped_total", counter, "Log lines that a blocked or closed standard error lost.")
+	p.sample(float64(m.droppedLines()))
 	if source != nil {
 		p.leadership(source.Leadership())
 		p.stats(source.Leadership().Lock, source.Stats())

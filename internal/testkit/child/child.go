@@ -36,7 +36,10 @@ type Process struct {
 // Therefore one thread that never ends starts all commands.
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, done: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = &p.output, &p.output
+	cmd.Stdout = &p.output
+	if cmd.Stderr == nil {
+		cmd.Stderr = &p.output
+	}
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}

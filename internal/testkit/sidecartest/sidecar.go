@@ -42,6 +42,8 @@ type Options struct {
 	// Args are extra flags. They override the flags that Start sets.
 	Args []string
 	Env  []string
+	// Stderr gets the log. If it is nil, Output has the log.
+	Stderr io.Writer
 }
 
 // Start starts a sidecar and waits until it listens. The sidecar runs without Kubernetes and
@@ -55,7 +57,7 @@ func (p Program) Start(tb TB, opt Options) *Sidecar {
 		"--publish=none", "--quarantine=0s", "--native-sidecar",
 	}, opt.Args...)
 	cmd := exec.CommandContext(context.Background(), string(p), args...)
-	cmd.Env = Environment(opt.Env...)
+	cmd.Env, cmd.Stderr = Environment(opt.Env...), opt.Stderr
 	process, err := child.Start(cmd)
 	if err != nil {
 		tb.Fatalf("sidecartest: start %s: %v", opt.Name, err)
