@@ -27,6 +27,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/controller/webhook/certificates"
+	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/settings/nodes"
 	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/redistest"
@@ -433,17 +434,20 @@ func TestSidecarsUseTLSWithDeployedNodes(t *testing.T) {
 	address := string(nodeAddress.Find(rendered))
 	files, authorities := issueCertificate(t, rendered)
 	p := startRedis(t, files, values...)
-	trusted := nodes.TLS{CAFile: sidecartest.File(t, string(authorities))}
+	var sidecar nodes.Settings
+	flags := settings.NewFlags("sidecar")
+	sidecar.AddFlags(flags)
+	args := []string{"--redis", address, "--tls-ca-file", sidecartest.File(t, string(authorities))}
+	if err := flags.Parse(args, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sidecar.Complete(flags); err != nil {
+		t.Fatal(err)
+	}
 	renewal := p.hold(redisnode.Config{
 		Address: address,
-		TLS: func() (*tls.Config, error) {
-			a, err := redisnode.ParseAddress(address)
-			if err != nil {
-				return nil, err
-			}
-			return trusted.Config(nodes.Node{Address: a})
-		},
-		Dial: func(context.Context, string, string) (net.Conn, error) { return p.connect(6380) },
+		TLS:     func() (*tls.Config, error) { return sidecar.TLS.Config(sidecar.Nodes[0]) },
+		Dial:    func(context.Context, string, string) (net.Conn, error) { return p.connect(6380) },
 	})
 	for range 2000 { // more than the node accepts
 		if _, err := p.connect(6380); err != nil {
