@@ -14,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/exec/execcmd"
 	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/internal/settings"
 )
 
@@ -95,7 +96,7 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return c.Help()
 	}
-	text := fmt.Sprintf("unknown command %q: ", args[0])
+	text := fmt.Sprintf("unknown command %q: ", plaintext.Redact(args[0]))
 	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
 		return &settings.Error{Text: text + "did you mean " + strings.Join(near, " or ") + "?"}
 	}
@@ -137,9 +138,9 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 	return c
 }
 
-func noArguments(_ *cobra.Command, args []string) error {
+func noArguments(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return &settings.Error{Text: fmt.Sprintf("unexpected argument %q: use flags only, see --help", args[0])}
+		return settings.Of(c.Flags()).UnexpectedArgument(args[0])
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/podlease/podlease/internal/plaintext"
 )
 
 // tokenVersion is the version of the token format.
@@ -71,7 +73,7 @@ func ParseToken(value string) (TokenInfo, bool) {
 // ownerName names, for people, the owner of a key with this value.
 func ownerName(value string) string {
 	if info, ok := ParseToken(value); ok {
-		return cmp.Or(info.Identity, "a candidate without an identity")
+		return plaintext.Escape(cmp.Or(info.Identity, "a candidate without an identity"))
 	}
 	return "another Redlock client"
 }

@@ -20,6 +20,8 @@ import (
 type CA struct {
 	// File contains the certificate of the CA. CertFile and KeyFile contain a client certificate.
 	File, CertFile, KeyFile string
+	// IPs are the addresses in a server's certificate, besides those of loopback.
+	IPs []net.IP
 
 	dir  string
 	cert *x509.Certificate
@@ -95,7 +97,9 @@ func (ca *CA) issue(dir, name string) (certFile, keyFile string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template(name), ca.cert, &key.PublicKey, ca.key)
+	cert := template(name)
+	cert.IPAddresses = append(cert.IPAddresses, ca.IPs...)
+	der, err := x509.CreateCertificate(rand.Reader, cert, ca.cert, &key.PublicKey, ca.key)
 	if err != nil {
 		return "", "", err
 	}

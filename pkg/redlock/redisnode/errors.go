@@ -136,7 +136,8 @@ func diagnoseReply(msg string) (redlock.ErrorKind, string) {
 		return redlock.KindAuth, replyDiagnoses["WRONGPASS"].hint
 	case strings.Contains(msg, "max number of clients"):
 		return redlock.KindConnection, "the server has as many clients as its maxclients allows"
-	case strings.Contains(msg, "can't run this command"), strings.Contains(msg, "can't access"):
+	case strings.Contains(msg, "can't run this command"), strings.Contains(msg, "can't access"),
+		strings.Contains(msg, "ACL failure in script"): // Redis after 7.0, and Valkey
 		return redlock.KindPermission, replyDiagnoses["NOPERM"].hint
 	case strings.Contains(msg, "unknown command"):
 		return redlock.KindOther, "the server does not know EVALSHA or EVAL: use Redis or a compatible server"

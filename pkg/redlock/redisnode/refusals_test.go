@@ -276,6 +276,8 @@ var _ = Describe("a server that refuses", func() {
 		Entry("read only", "-READONLY You can't write against a read only replica.\r\n", redlock.KindReadOnly, true),
 		Entry("cannot save", "-MISCONF Redis is configured to save RDB snapshots, but it can't.\r\n",
 			redlock.KindMemory, true),
+		Entry("a missing right on a newer server", "-ERR ACL failure in script: No permissions to access a key\r\n",
+			redlock.KindPermission, false),
 		Entry("moved", "-MOVED 3999 127.0.0.1:6381\r\n", redlock.KindUnfit, true),
 		Entry("an error of the script itself", "-ERR user_script:3: attempt to index a nil value\r\n",
 			redlock.KindOther, false),
