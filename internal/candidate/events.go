@@ -24,6 +24,8 @@ const (
 	LeaseLost                        // the lease is lost; Event.Reason
 	Done                             // the effect Event.Job has ended; Event.Token, Event.Failed
 	Observed                         // the current Event.Workload, Event.Stopped and Event.OtherHolder
+	WorkBegan                        // a function of this process acts under the lease
+	WorkEnded                        // that function has returned
 	CommandSeen                      // Event.Lives has changed
 )
 
@@ -114,6 +116,10 @@ func (m *Machine) record(e Event) {
 		m.onDone(e)
 	case CommandSeen:
 		m.commandLives = e.Lives
+	case WorkBegan:
+		m.term.working = true
+	case WorkEnded:
+		m.term.working, m.term.reportedStopped = false, true
 	case Observed:
 		m.workloadObstacle, m.term.seenStopped = e.Workload, e.Stopped
 		if e.OtherHolder && m.phase == Standby {

@@ -145,6 +145,7 @@ type term struct {
 	lost            bool
 	endedAt         time.Duration // when the candidate stopped being active
 	reportedStopped bool          // the workload has reported that it stopped
+	working         bool          // a function of this process still acts
 	seenStopped     bool          // a check has found that the workload stopped
 }
 
@@ -303,6 +304,8 @@ func (m *Machine) workloadEndsTerm() bool {
 func (m *Machine) decideStopping() bool {
 	done := m.now >= m.term.endedAt+m.settings.StopBudget
 	switch {
+	case m.term.working: // no time limit applies, because WorkEnded always follows
+		return false
 	case m.term.reportedStopped:
 		done = true
 	case m.commandLives && !m.term.lost:

@@ -7,6 +7,7 @@
 package election
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/timing"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -56,6 +58,11 @@ type Config struct {
 	// active. It may be nil.
 	OnDemotion func(time.Duration)
 	Log        logr.Logger
+
+	// Identity replaces the Locker's identity in this candidate's Leadership and events.
+	//
+	// Deprecated: Set redlock.Options.Identity, which other candidates see too.
+	Identity string
 }
 
 // Publisher publishes the role, for example in a Pod's label.
@@ -110,6 +117,7 @@ type Candidate struct {
 	lockCtx   context.Context    // ends when the candidate stops contending, or stops renewing its lease
 	leaveLock context.CancelFunc // ends lockCtx
 	watchdog  *time.Timer        // ends lockCtx if the loop hangs for a TTL
+	abandoned bool               // the Locker closed while the workload may run, so the lease must expire
 	probeAt   time.Duration      // the loop sends no probe before this time
 
 	mu        sync.Mutex // lock it before the mutex of the Locker, never after it
@@ -124,6 +132,8 @@ type Candidate struct {
 	changes   map[Role]uint64
 	watch     nodeWatch
 	conflict  bool // the last check found settings that conflict with the holder's
+
+	cancelWork context.CancelCauseFunc // ends the function that Lead has called; may be nil
 }
 
 // Health has the values for liveness and readiness checks.
@@ -143,6 +153,9 @@ type Stats struct {
 	Attempts            map[string]uint64 // attempts to acquire, by result
 	Stalls              uint64            // how often the process did not run for a while
 	LastRenew           time.Time         // last renewal of the current lease; zero without a lease
+
+	// Deprecated: Use Stalls.
+	Pauses uint64
 }
 
 // NodeState describes a node and its vote.
@@ -153,16 +166,20 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 	if cfg.Lock == "" {
 		return nil, errors.New("election: Lock is empty: use the name of the lock")
 	}
-	if cfg.Priority < LowestPriority || cfg.Priority > 0 {
+	if !timing.Priority(cfg.Priority).Valid() {
 		return nil, fmt.Errorf("election: Priority %d: want a number from %d to 0", cfg.Priority, LowestPriority)
 	}
 	cfg.Log = cfg.Log.WithValues("lock", cfg.Lock)
+	for _, warning := range timing.Priority(cfg.Priority).Warnings() {
+		cfg.Log.Info("warning", "about", warning)
+	}
 	c := &Candidate{
 		cfg: cfg, locker: locker, contender: locker.NewContender(cfg.Lock), opt: locker.Options(),
 		wake: make(chan struct{}, 1), changed: make(chan struct{}),
 		shown: Leadership{Role: Standby}, since: time.Now(), changes: map[Role]uint64{},
 		watch: nodeWatch{opt: locker.Options(), beat: locker.Now(), ineligible: map[string]bool{}},
 	}
+	c.opt.Identity = cmp.Or(cfg.Identity, c.opt.Identity)
 	c.machine = candidate.New(candidate.Settings{
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout,
 		TokenTimeout: c.opt.RenewInterval, Retry: c.tickInterval(),
@@ -174,12 +191,17 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 
 // Run competes for the lock until ctx ends. Then it ends the current term, and returns nil when the
 // lease is released or left to expire. If too many nodes are ineligible for a quorum before any
-// quorum has answered, Run returns an error that wraps ErrUnfit. A candidate runs only once.
+// quorum has answered, Run returns an error that wraps ErrUnfit. If the Locker closes before
+// ctx ends, the lease expires, and the error wraps redlock.ErrClosed. A candidate runs only once.
 func (c *Candidate) Run(ctx context.Context) error {
 	if err := c.begin(); err != nil {
 		return err
 	}
-	ended := ctx.Done()
+	return c.run(ctx)
+}
+
+func (c *Candidate) run(ctx context.Context) error {
+	ended, lockerClosed := ctx.Done(), c.locker.Closed()
 	detached, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer c.tasks.Wait()
 	defer cancel()
@@ -204,6 +226,11 @@ func (c *Candidate) Run(ctx context.Context) error {
 		case <-ended:
 			ended = nil
 			c.step(candidate.Event{Kind: candidate.Shutdown})
+		case <-lockerClosed:
+			if lockerClosed = nil; ctx.Err() == nil {
+				c.abandoned, failure = true, fmt.Errorf("lock %q: %w", c.cfg.Lock, redlock.ErrClosed)
+				c.step(candidate.Event{Kind: candidate.Shutdown})
+			}
 		case <-c.wake:
 		case <-time.After(wait):
 		}
@@ -268,6 +295,7 @@ func (c *Candidate) apply(e candidate.Event) Leadership {
 		c.effects = append(c.effects, c.machine.Step(now, lost)...)
 	}
 	l := c.leadership(at, remaining)
+	c.interruptWork(l)
 	c.reportChange(l)
 	if len(c.effects) > 0 {
 		select { // last, because with one processor the loop then runs before the callers of Changed

@@ -901,7 +901,7 @@ func TestNewRejectsAnInvalidConfig(t *testing.T) {
 	}
 	for want, cfg := range map[string]election.Config{
 		"Lock is empty": {},
-		"Priority 1":    {Lock: "x", Priority: 1},
+		"Priority 101":  {Lock: "x", Priority: 101},
 		"Priority -101": {Lock: "x", Priority: -101},
 	} {
 		if _, err := election.New(locker, cfg); err == nil || !strings.Contains(err.Error(), want) {

@@ -38,10 +38,7 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 	case candidate.FetchToken:
 		c.start(ctx, e, "no fencing token: the candidate asks again", c.cfg.Tokens.Next)
 	case candidate.Release:
-		lease := c.lease     // contend sets it before the machine releases it
-		lease.StartRelease() // before the goroutine below starts, because a standby waits for it
-		c.start(ctx, e, "release not confirmed: a standby may have to wait until the lease expires",
-			func(ctx context.Context) (uint64, error) { return 0, lease.Release(ctx) })
+		c.release(ctx, e)
 	case candidate.Contend:
 		lockCtx, leaveLock := context.WithCancel(ctx)
 		c.lockCtx, c.leaveLock = lockCtx, leaveLock
@@ -62,6 +59,17 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 	}
 }
 
+func (c *Candidate) release(ctx context.Context, e candidate.Effect) {
+	if c.abandoned {
+		c.step(candidate.Event{Kind: candidate.Done, Job: e.Job, Failed: true})
+		return
+	}
+	lease := c.lease     // contend sets it before the machine releases it
+	lease.StartRelease() // before the goroutine below starts, because a standby waits for it
+	c.start(ctx, e, "release not confirmed: a standby may have to wait until the lease expires",
+		func(ctx context.Context) (uint64, error) { return 0, lease.Release(ctx) })
+}
+
 // report logs an effect, and sends its event.
 func (c *Candidate) report(e candidate.Effect) {
 	switch e.Kind {
@@ -71,6 +79,9 @@ func (c *Candidate) report(e candidate.Effect) {
 		c.event(Event{LeaderLost, "the lease was lost: " + e.Reason, e.Token})
 	case candidate.Released:
 		text := "the lease was released"
+		if c.abandoned {
+			text = "the lease is left to expire: the locker is closed"
+		}
 		if e.Reason != "" {
 			text = "the lease ended before its release: " + e.Reason
 		}

@@ -22,22 +22,22 @@ type State = candidate.State
 
 // The states.
 const (
-	StateActive          = candidate.StateActive
-	StateContending      = candidate.StateContending
-	StateHeldByOther     = State(redlock.HeldByOther)
-	StateNoQuorum        = State(redlock.NoQuorum)
-	StateQuarantine      = State(redlock.Quarantine)
-	StateConflict        = State(redlock.Conflict)
-	StateKeyNeverExpires = State(redlock.KeyNeverExpires)
-	StateWaitingForToken = candidate.StateWaitingForToken
-	StateSteppingDown    = candidate.StateSteppingDown
-	StateSteppedDown     = candidate.StateSteppedDown
-	StatePaused          = candidate.StatePaused
-	StateDraining        = candidate.StateDraining
-	StateUnhealthy       = candidate.StateUnhealthy
-	StateNoCommand       = candidate.StateNoCommand
-	StateRan             = candidate.StateRan
-	StateShuttingDown    = candidate.StateShuttingDown
+	StateActive          State = candidate.StateActive          // the workload may act
+	StateContending      State = candidate.StateContending      // it competes, and sees no obstacle
+	StateHeldByOther     State = State(redlock.HeldByOther)     // another candidate holds the lease
+	StateNoQuorum        State = State(redlock.NoQuorum)        // fewer than a quorum of nodes answer
+	StateQuarantine      State = State(redlock.Quarantine)      // too many nodes have just started
+	StateConflict        State = State(redlock.Conflict)        // its settings are not safe with the holder's
+	StateKeyNeverExpires State = State(redlock.KeyNeverExpires) // an operator has to delete the lock's key
+	StateWaitingForToken State = candidate.StateWaitingForToken // it holds the lease, but has no fencing token
+	StateSteppingDown    State = candidate.StateSteppingDown    // it ends its term, and still holds the lease
+	StateSteppedDown     State = candidate.StateSteppedDown     // it rests after a step-down
+	StatePaused          State = candidate.StatePaused          // it does not contend until Resume
+	StateDraining        State = candidate.StateDraining        // the workload will be stopped soon
+	StateUnhealthy       State = candidate.StateUnhealthy       // the workload is not healthy
+	StateNoCommand       State = candidate.StateNoCommand       // no podlease exec is connected
+	StateRan             State = candidate.StateRan             // the scheduled run has succeeded
+	StateShuttingDown    State = candidate.StateShuttingDown    // Run is about to return
 )
 
 // Leadership describes a candidate and its lock at the time AsOf. It does not change afterwards, so

@@ -1,0 +1,92 @@
+package election
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/podlease/podlease/internal/candidate"
+)
+
+// ErrInactive is wrapped by the cause of a context that [Candidate.Lead] ends because the candidate
+// is no longer active. After a loss, the cause also wraps redlock.ErrLost.
+var ErrInactive = errors.New("no longer active")
+
+// Lead runs the candidate in place of [Candidate.Run], and calls work each time the candidate
+// becomes active. The context of work ends with ctx, and when the candidate stops being active.
+//
+// The candidate renews its lease until work has returned or panicked, and releases it only then.
+// After a loss, work has the stop budget to return.
+//
+// If work returns nil or the context's error after its context has ended, Lead waits for the next
+// term. Otherwise Lead ends the candidate and returns the result of work. If the candidate ends
+// first, Lead returns what Run returns.
+func (c *Candidate) Lead(ctx context.Context, work func(context.Context, Leadership) error) (err error) {
+	if err := c.begin(); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() {
+		defer stop()
+		ended <- c.run(ctx)
+	}()
+	defer func() {
+		stop()
+		if failure := <-ended; err == nil {
+			err = failure
+		}
+	}()
+	for ctx.Err() == nil {
+		changed := c.Changed()
+		if again, err := c.workIfActive(ctx, work); !again {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// workIfActive calls work if the candidate is active. again says that Lead continues.
+func (c *Candidate) workIfActive(
+	ctx context.Context, work func(context.Context, Leadership) error,
+) (again bool, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	l := c.beginWork(cancel)
+	if !l.Active() {
+		return true, nil
+	}
+	defer c.step(candidate.Event{Kind: candidate.WorkEnded})
+	err = work(ctx, l)
+	c.step(candidate.Event{Kind: candidate.Tick}) // ends ctx if the lease has just expired
+	return ctx.Err() != nil && (err == nil || errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))), err
+}
+
+// beginWork returns the leadership. If that is active, the machine now waits for the work.
+func (c *Candidate) beginWork(cancel context.CancelCauseFunc) Leadership {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.apply(candidate.Event{Kind: candidate.Tick})
+	if l.Active() {
+		c.cancelWork = cancel
+		c.apply(candidate.Event{Kind: candidate.WorkBegan})
+	}
+	return l
+}
+
+// interruptWork ends the context of the work unless the candidate is active. It needs the mutex.
+func (c *Candidate) interruptWork(l Leadership) {
+	if c.cancelWork == nil || l.Active() {
+		return
+	}
+	why := c.lease.Err()
+	if why == nil {
+		why = errors.New(l.Reason)
+	}
+	c.cancelWork(fmt.Errorf("%w: %w", ErrInactive, why))
+	c.cancelWork = nil
+}

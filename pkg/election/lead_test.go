@@ -1,0 +1,109 @@
+package election_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/podlease/podlease/pkg/election"
+	"github.com/podlease/podlease/pkg/redlock"
+	"github.com/podlease/podlease/pkg/redlock/redlocktest"
+)
+
+// idle returns a candidate that does not run yet.
+func (w *world) idle() (*election.Candidate, *redlock.Locker) {
+	w.t.Helper()
+	locker, err := redlock.New(redlocktest.Nodes(w.servers...), redlock.Options{
+		TTL: ttl, StopBudget: stopBudget, KeyPrefix: "podlease:", Identity: "leader",
+		Clock: func() time.Duration { return time.Since(w.start) + time.Hour },
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.t.Cleanup(locker.Close)
+	c, err := election.New(locker, election.Config{Lock: "orders", Log: strict()})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return c, locker
+}
+
+func TestLeadKeepsTheLeaseUntilTheFunctionReturns(t *testing.T) {
+	for _, stepDown := range []bool{false, true} {
+		bubble(t, func(w *world) {
+			c, _ := w.idle()
+			ctx, cancel := context.WithCancel(w.t.Context())
+			defer cancel()
+			var standby *candidate
+			err := c.Lead(ctx, func(ctx context.Context, _ election.Leadership) error {
+				defer cancel()
+				if standby = w.run("standby"); !stepDown {
+					cancel()
+				} else if err := c.StepDown(0); err != nil {
+					return err
+				}
+				<-ctx.Done()
+				time.Sleep(3 * ttl)
+				standby.wantStandby("held by leader")
+				return ctx.Err()
+			})
+			if standby.wantActive(); err != nil {
+				w.t.Error(err)
+			}
+		})
+	}
+}
+
+func TestLeadCallsTheFunctionForEachTerm(t *testing.T) {
+	bubble(t, func(w *world) {
+		c, _ := w.idle()
+		failure := errors.New("failure")
+		var tokens []uint64
+		err := c.Lead(w.t.Context(), func(ctx context.Context, l election.Leadership) error {
+			if tokens = append(tokens, l.FencingToken); len(tokens) == 2 {
+				return failure
+			}
+			for _, s := range w.servers {
+				s.Freeze()
+				defer s.Thaw()
+			}
+			<-ctx.Done()
+			if why := context.Cause(ctx); !errors.Is(why, redlock.ErrLost) || time.Since(w.start) > ttl-stopBudget {
+				w.t.Errorf("cause %v after %v, want a loss before the stop budget", why, time.Since(w.start))
+			}
+			return nil
+		})
+		if !errors.Is(err, failure) || len(tokens) != 2 || tokens[1] <= tokens[0] {
+			w.t.Errorf("error %v after the tokens %v, want the failure of the second term", err, tokens)
+		}
+	})
+}
+
+func TestLeadReleasesAtOnceAfterAPanic(t *testing.T) {
+	bubble(t, func(w *world) {
+		defer func() {
+			if got := recover(); got != "bug" || time.Since(w.start) > 0 {
+				w.t.Errorf("panic %v after %v, want that of the function at once", got, time.Since(w.start))
+			}
+			w.run("next").wantActive()
+		}()
+		c, _ := w.idle()
+		_ = c.Lead(w.t.Context(), func(context.Context, election.Leadership) error { panic("bug") })
+	})
+}
+
+func TestRunEndsWhenItsLockerCloses(t *testing.T) {
+	bubble(t, func(w *world) {
+		for _, role := range []string{"holder", "standby"} {
+			c, locker := w.idle()
+			time.AfterFunc(time.Second, locker.Close)
+			ctx, cancel := context.WithTimeout(w.t.Context(), ttl)
+			if err := c.Run(ctx); !errors.Is(err, redlock.ErrClosed) || ctx.Err() != nil || c.Leadership().Active() {
+				w.t.Errorf("the %s ended with %v after %v, want ErrClosed soon", role, err, time.Since(w.start))
+			}
+			cancel()
+		}
+		w.run("next").wantStandby("held by leader") // Close releases no lease
+	})
+}
