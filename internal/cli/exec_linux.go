@@ -10,8 +10,6 @@ import (
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/pkg/election"
-	"github.com/podlease/podlease/pkg/redlock"
-	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
 func (o *execOptions) run(ctx context.Context, p execcmd.Process) error {
@@ -26,54 +24,22 @@ func (o *execOptions) openLease(log logr.Logger) (l guard.Leadership, end func()
 	for _, warning := range o.warnings {
 		log.Info("warning", "about", warning)
 	}
-	own := &ownLease{}
-	leadership, err := own.open(o, log)
+	options := o.lease.Options(o.identity.Name)
+	options.NoFencing = o.fencing == "off"
+	options.RunID, options.KeepFor = o.schedule.ID, o.schedule.KeepFor
+	locker, err := o.redis.Open("podlease-exec", options, log)
 	if err != nil {
-		own.close()
 		return nil, nil, err
 	}
-	return leadership, own.close, nil
-}
-
-// ownLease has the connections of a candidate in this process.
-type ownLease struct {
-	nodes  []*redisnode.Node
-	locker *redlock.Locker
-}
-
-func (o *ownLease) open(opt *execOptions, log logr.Logger) (*guard.OwnCandidate, error) {
-	var nodes []redlock.Node
-	for _, cfg := range opt.redis.Configs(opt.lease) {
-		cfg.Log, cfg.ClientName = log, "podlease-exec"
-		node, err := redisnode.New(cfg)
-		if err != nil {
-			return nil, &settings.Error{Flag: "redis", Text: "--redis: " + err.Error()}
-		}
-		o.nodes, nodes = append(o.nodes, node), append(nodes, node)
-	}
-	options := opt.lease.Options(opt.identity.Name)
-	options.NoFencing = opt.fencing == "off"
-	options.RunID, options.KeepFor = opt.schedule.ID, opt.schedule.KeepFor
-	var err error
-	if o.locker, err = redlock.New(nodes, options); err != nil {
-		return nil, &settings.Error{Text: err.Error()}
-	}
-	candidate, err := election.New(o.locker, election.Config{
-		Lock: opt.lease.Lock, Priority: opt.priority,
+	candidate, err := election.New(locker, election.Config{
+		Lock: o.lease.Lock, Priority: o.priority,
 		NativeSidecar: true, // the guard stops the candidate after the command has exited
 		Log:           log,
 	})
 	if err != nil {
-		return nil, &settings.Error{Text: err.Error()}
+		locker.Close()
+		return nil, nil, &settings.Error{Text: err.Error()}
 	}
-	return &guard.OwnCandidate{Candidate: candidate, StopBudget: opt.lease.StopBudget, Clock: boottime.Now}, nil
-}
-
-func (o *ownLease) close() {
-	if o.locker != nil {
-		o.locker.Close()
-	}
-	for _, node := range o.nodes {
-		_ = node.Close() // no request is pending
-	}
+	own := &guard.OwnCandidate{Candidate: candidate, StopBudget: o.lease.StopBudget, Clock: boottime.Now}
+	return own, locker.Close, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
+	"github.com/podlease/podlease/internal/naming"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/settings/nodes"
 )
@@ -27,7 +28,7 @@ type nodeOptions struct {
 
 func (o *nodeOptions) addFlags(f *settings.Flags) {
 	o.redis.AddFlags(f)
-	f.String(&o.names.KeyPrefix, "podlease:", settings.Flag{
+	f.String(&o.names.KeyPrefix, naming.KeyPrefix, settings.Flag{
 		Name: "key-prefix", Usage: "the prefix of every key and channel", Allowed: "printable characters without spaces",
 	})
 	f.Bool(&o.names.BareKey, false, settings.Flag{

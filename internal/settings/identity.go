@@ -1,8 +1,9 @@
 package settings
 
 import (
-	"os"
 	"regexp"
+
+	"github.com/podlease/podlease/internal/naming"
 )
 
 // Identity names a candidate for people.
@@ -89,7 +90,7 @@ func (i *Identity) readPodVariables(f *Flags) {
 
 func (i *Identity) completeName(f *Flags) error {
 	if i.Name == "" && !f.Given("identity") {
-		i.Name = i.defaultName()
+		i.Name = naming.Identity(i.PodNamespace, i.PodName)
 	}
 	if !IsPrintable(i.Name, MaxIdentity) {
 		return f.Reject("identity", i.Name, PrintableText(MaxIdentity))
@@ -98,15 +99,4 @@ func (i *Identity) completeName(f *Flags) error {
 		i.Name = i.Cluster + "/" + i.Name
 	}
 	return nil
-}
-
-func (i *Identity) defaultName() string {
-	if i.PodName != "" && i.PodNamespace != "" {
-		return i.PodNamespace + "/" + i.PodName
-	}
-	host, err := os.Hostname()
-	if err != nil {
-		return "" // completeName then rejects it, and names --identity
-	}
-	return host
 }

@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/podlease/podlease/internal/naming"
 	"github.com/podlease/podlease/internal/timing"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -20,10 +21,6 @@ const (
 	MaxName     = 200
 	MaxIdentity = 400
 )
-
-// UnsafeVariable is the environment variable that allows a negative stop budget if it is 1. Tests
-// use it to show what happens without a stop budget.
-const UnsafeVariable = EnvPrefix + "UNSAFE_TESTING"
 
 // Lease has the settings of a program that competes for a lease.
 type Lease struct {
@@ -45,8 +42,8 @@ type Lease struct {
 func (l *Lease) AddFlags(f *Flags) {
 	f.String(&l.Lock, "", Flag{Name: "lock", Usage: "the name of the lock",
 		Default: "none, it is required", Allowed: lockAllowed})
-	f.String(&l.KeyPrefix, "podlease:", Flag{Name: "key-prefix", Usage: "begins every key and channel on the nodes",
-		Allowed: PrintableText(MaxName)})
+	f.String(&l.KeyPrefix, naming.KeyPrefix, Flag{Name: "key-prefix",
+		Usage: "begins every key and channel on the nodes", Allowed: PrintableText(MaxName)})
 	f.Bool(&l.BareKey, false, Flag{Name: "bare-key",
 		Usage: "use the lock's name itself as the key, to share the lock with other Redlock clients"})
 	f.Duration(&l.TTL, timing.DefaultTTL, Flag{Name: "ttl", Usage: "how long a lease lasts without renewal",
@@ -130,7 +127,7 @@ func (l *Lease) completeTimes(f *Flags) error {
 		*field = times.Of(s)
 	}
 	v := given.Check()
-	if l.Unsafe = l.StopBudget < 0 && f.Env(UnsafeVariable) == "1"; l.Unsafe {
+	if l.Unsafe = l.StopBudget < 0 && f.Env(timing.UnsafeVariable) == "1"; l.Unsafe {
 		v = times.Check()
 	}
 	if v == nil {

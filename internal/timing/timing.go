@@ -20,6 +20,10 @@ const (
 	MinNodeTimeout = time.Millisecond
 )
 
+// UnsafeVariable is the environment variable that allows a negative stop budget if it is 1. Tests
+// use it to show what happens without a stop budget.
+const UnsafeVariable = "PODLEASE_UNSAFE_TESTING"
+
 // Setting names one time. Its value is the name of the flag, and of the annotation if there is one.
 type Setting string
 

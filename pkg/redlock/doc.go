@@ -1,7 +1,8 @@
 // Package redlock holds leases on N independent nodes. It is the Redlock algorithm of the Redis
 // documentation with renewals, release notices and fencing tokens.
 //
-// A [Locker] knows the nodes. Package redisnode makes nodes from Redis servers. [Locker.Acquire]
+// A [Locker] knows the nodes. [github.com/podlease/podlease/pkg/redislock.Open] returns one for
+// Redis servers. [Locker.Do] runs a function under a lock. For more control, [Locker.Acquire]
 // waits for a lease, and [Locker.TryAcquire] makes one attempt. [Lease.Keep] renews a lease.
 // [Lease.Holding] reads the clock and reports whether the lease is still held.
 //

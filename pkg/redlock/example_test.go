@@ -9,24 +9,19 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 
+	"github.com/podlease/podlease/pkg/redislock"
 	"github.com/podlease/podlease/pkg/redlock"
-	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
 // threeNodes starts embedded Redis servers in place of real ones.
-func threeNodes() (nodes []redlock.Node, end func()) {
+func threeNodes() (nodes []string, end func()) {
 	var closers []func()
 	for range 3 {
 		server := miniredis.NewMiniRedis()
 		if err := server.Start(); err != nil {
 			log.Fatal(err)
 		}
-		node, err := redisnode.New(redisnode.Config{Address: server.Addr()})
-		if err != nil {
-			log.Fatal(err)
-		}
-		nodes = append(nodes, node)
-		closers = append(closers, func() { _ = node.Close() }, server.Close)
+		nodes, closers = append(nodes, server.Addr()), append(closers, server.Close)
 	}
 	return nodes, func() {
 		for _, f := range closers {
@@ -41,9 +36,8 @@ func threeNodes() (nodes []redlock.Node, end func()) {
 func Example() {
 	nodes, end := threeNodes()
 	defer end()
-	locker, err := redlock.New(nodes, redlock.Options{
-		TTL: 10 * time.Second, StopBudget: 2 * time.Second, KeyPrefix: "podlease:", Identity: "importer-1",
-		Quarantine: 0, // these nodes are new and never restart; use 31 s with real ones
+	locker, err := redislock.Open(nodes, redlock.Options{
+		Quarantine: redislock.Off, // these nodes are new and never restart; keep the default with real ones
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -82,8 +76,10 @@ func Example() {
 func ExampleLocker_TryAcquire() {
 	nodes, end := threeNodes()
 	defer end()
-	first, _ := redlock.New(nodes, redlock.Options{TTL: 10 * time.Second, KeyPrefix: "podlease:", Identity: "first"})
-	second, _ := redlock.New(nodes, redlock.Options{TTL: 10 * time.Second, KeyPrefix: "podlease:", Identity: "second"})
+	first, _ := redislock.Open(nodes, redlock.Options{Quarantine: redislock.Off, Identity: "first"})
+	defer first.Close()
+	second, _ := redislock.Open(nodes, redlock.Options{Quarantine: redislock.Off, Identity: "second"})
+	defer second.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if _, err := first.Acquire(ctx, "reports"); err != nil {
@@ -102,7 +98,9 @@ func ExampleLocker_TryAcquire() {
 func ExampleLease_Keep() {
 	nodes, end := threeNodes()
 	defer end()
-	locker, _ := redlock.New(nodes, redlock.Options{TTL: time.Second, KeyPrefix: "podlease:", Identity: "worker"})
+	locker, _ := redislock.Open(nodes, redlock.Options{
+		TTL: time.Second, NodeTimeout: 100 * time.Millisecond, Quarantine: redislock.Off,
+	})
 	defer locker.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -11,8 +10,8 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
+	"github.com/podlease/podlease/pkg/redislock"
 	"github.com/podlease/podlease/pkg/redlock"
-	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
 // process is one process of a candidate, from its start to its end or crash.
@@ -20,7 +19,6 @@ type process struct {
 	locker    *redlock.Locker
 	candidate *election.Candidate
 	handler   http.Handler
-	nodes     []*redisnode.Node
 	crashed   chan struct{} // closed at a crash
 	stop      context.CancelFunc
 	stopped   chan struct{} // closed when the candidate has ended
@@ -29,13 +27,14 @@ type process struct {
 // newProcess returns a process with a connection to each node.
 func newProcess(name string, d *demo) (*process, error) {
 	p := &process{crashed: make(chan struct{}), stopped: make(chan struct{})}
-	nodes, err := p.connect(d.nodeAddresses())
+	var err error
+	p.locker, err = redislock.Open(d.nodeAddresses(), redlock.Options{
+		TTL: d.opt.TTL, Identity: name,
+		Quarantine: redislock.Off, // the nodes are new
+		StopBudget: redislock.Off, // there is no workload
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	p.locker, err = redlock.New(nodes, redlock.Options{TTL: d.opt.TTL, KeyPrefix: "podlease:", Identity: name})
-	if err != nil {
-		return nil, err
 	}
 	p.candidate, err = election.New(p.locker, election.Config{
 		Lock: lock,
@@ -63,27 +62,11 @@ func newHandler(c *election.Candidate) http.Handler {
 	})
 }
 
-func (p *process) connect(addresses []string) ([]redlock.Node, error) {
-	var nodes []redlock.Node
-	for _, addr := range addresses {
-		node, err := redisnode.New(redisnode.Config{Address: addr})
-		if err != nil {
-			return nil, err
-		}
-		p.nodes = append(p.nodes, node)
-		nodes = append(nodes, &nodeConn{Node: node, crashed: p.crashed})
-	}
-	return nodes, nil
-}
-
 // run runs the candidate until ctx ends, and then closes its connections.
 func (p *process) run(ctx context.Context) {
 	defer close(p.stopped)
-	_ = p.candidate.Run(ctx) // fails only with ineligible nodes, and these are eligible
+	_ = p.candidate.Run(ctx) // fails only after kill
 	p.locker.Close()
-	for _, n := range p.nodes {
-		_ = n.Close()
-	}
 }
 
 // sendUpdates sends the candidate's leadership whenever it changes.
@@ -106,7 +89,8 @@ func (p *process) sendUpdates(ctx context.Context, c *candidate, updates chan<- 
 // kill simulates SIGKILL.
 func (p *process) kill() {
 	close(p.crashed)
-	p.stop() // the candidate still sends a release, but nodeConn drops it
+	p.locker.Close() // releases no lease
+	p.stop()
 }
 
 func (p *process) hasCrashed() bool {
@@ -115,25 +99,5 @@ func (p *process) hasCrashed() bool {
 		return true
 	default:
 		return false
-	}
-}
-
-// nodeConn connects one process to one node. After a crash it drops all requests, even the
-// release that a candidate sends when it stops.
-type nodeConn struct {
-	redlock.Node
-	crashed <-chan struct{}
-}
-
-var errCrashed = errors.New("the process has crashed")
-
-// Send starts a request, unless the process has crashed.
-func (n *nodeConn) Send(req redlock.Request, done func(redlock.Reply, error)) {
-	select {
-	case <-n.crashed:
-		err := fmt.Errorf("%w: %w", redlock.ErrNotSent, errCrashed)
-		done(redlock.Reply{}, &redlock.NodeError{Node: n.Name(), Kind: redlock.KindConnection, Err: err})
-	default:
-		n.Node.Send(req, done)
 	}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
-	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
 // sidecar has the parts that run in the process.
@@ -34,7 +33,6 @@ type sidecar struct {
 	app        *workload.Health // nil without --app-health
 	command    workload.Command // the app under podlease exec
 	kubernetes *kubernetes      // nil if the role is not published
-	nodes      []*redisnode.Node
 	locker     *redlock.Locker
 	candidate  *election.Candidate
 
@@ -73,26 +71,12 @@ func (s *sidecar) listen(ctx context.Context) (err error) {
 }
 
 func (s *sidecar) openNodes(context.Context) error {
-	var nodes []redlock.Node
-	for _, cfg := range s.opt.Redis.Configs(s.opt.Lease) {
-		cfg.Log = s.log
-		cfg.ClientName = config.Program
-		node, err := redisnode.New(cfg)
-		if err != nil {
-			return &settings.Error{Flag: "redis", Text: "--redis: " + err.Error()}
-		}
-		s.nodes = append(s.nodes, node)
-		nodes = append(nodes, node)
-	}
 	options := s.opt.Lease.Options(s.opt.Identity.Name)
 	options.NoFencing, options.OnRound = s.opt.Fencing != config.FencingRedis, s.measure
 	options.RunID, options.KeepFor = s.opt.Run.ID, s.opt.Run.KeepFor
 	var err error
-	s.locker, err = redlock.New(nodes, options)
-	if err != nil {
-		return &settings.Error{Text: err.Error()}
-	}
-	return nil
+	s.locker, err = s.opt.Redis.Open(config.Program, options, s.log)
+	return err
 }
 
 // measure records the duration of a successful attempt or renewal.
@@ -166,7 +150,7 @@ func (s *sidecar) logStart(version string) {
 	}
 	lease := s.opt.Lease
 	s.log.Info("starting", "version", version, "lock", lease.Lock, "identity", s.opt.Identity.Name,
-		"nodes", len(s.nodes), "ttl", lease.TTL.String(), "renewInterval", lease.RenewInterval.String(),
+		"nodes", s.locker.Size(), "ttl", lease.TTL.String(), "renewInterval", lease.RenewInterval.String(),
 		"stopBudget", lease.StopBudget.String(), "nodeTimeout", lease.NodeTimeout.String(),
 		"quarantine", lease.Quarantine.String(),
 		"listen", s.status.Addr().String(), "controlListen", s.control.Addr().String(), "publish", s.opt.Publish)
@@ -259,11 +243,6 @@ func (s *sidecar) name() string {
 func (s *sidecar) close() {
 	if s.locker != nil {
 		s.locker.Close()
-	}
-	for _, node := range s.nodes {
-		if err := node.Close(); err != nil {
-			s.log.Error(err, "connection not closed", "node", node.Name())
-		}
 	}
 	for _, ln := range []net.Listener{s.status, s.control} {
 		if ln != nil {

@@ -1,0 +1,18 @@
+// Package naming has the default names that the programs and the library share.
+package naming
+
+import "os"
+
+// KeyPrefix begins every key and channel on the nodes. Candidates with different prefixes do not
+// exclude each other.
+const KeyPrefix = "podlease:"
+
+// Identity returns the default identity of a candidate: its Pod if both names are known, or else
+// the host name. It is empty if the host has no name.
+func Identity(namespace, pod string) string {
+	if namespace != "" && pod != "" {
+		return namespace + "/" + pod
+	}
+	host, _ := os.Hostname()
+	return host
+}

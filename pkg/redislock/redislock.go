@@ -1,0 +1,98 @@
+// Package redislock opens a [redlock.Locker] on Redis servers, with the defaults of the sidecar.
+// Start here: [Open] returns the Locker, and [redlock.Locker.Do] runs a function under a lock.
+// Package [github.com/podlease/podlease/pkg/election] elects a leader with the same Locker.
+package redislock
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"time"
+
+	"github.com/podlease/podlease/internal/naming"
+	"github.com/podlease/podlease/internal/timing"
+	"github.com/podlease/podlease/pkg/redlock"
+	"github.com/podlease/podlease/pkg/redlock/redisnode"
+)
+
+// Off turns off the Quarantine or the StopBudget in the options of [Open], where 0 means the
+// default. Without a quarantine, a lock can have two holders after nodes have restarted.
+const Off = time.Duration(math.MinInt64)
+
+// Open returns a Locker on independent Redis servers. [redisnode.ParseAddress] describes the
+// addresses. Open does not wait for the servers. The Locker's Close closes the connections.
+//
+// Options that you leave at zero get the defaults of the sidecar:
+//
+//	TTL         10 s; above 30 s, you must also set Quarantine
+//	StopBudget  TTL/4
+//	Quarantine  31 s, so a new server grants its first lease after that time
+//	KeyPrefix   "podlease:"
+//	Identity    $POD_NAMESPACE/$POD_NAME, or else the host name
+func Open(addresses []string, opt redlock.Options) (*redlock.Locker, error) {
+	configs := make([]redisnode.Config, len(addresses))
+	for i, address := range addresses {
+		configs[i].Address = address
+	}
+	return OpenNodes(configs, opt)
+}
+
+// OpenNodes is [Open] for servers that need more than an address, such as a password or a
+// certificate. A node without a NodeTimeout gets the one of the Locker.
+func OpenNodes(configs []redisnode.Config, opt redlock.Options) (locker *redlock.Locker, err error) {
+	if opt, err = withDefaults(opt); err != nil {
+		return nil, err
+	}
+	nodes := make([]redlock.Node, len(configs))
+	var opened []*redisnode.Node
+	defer func() {
+		if err == nil {
+			return
+		}
+		for _, node := range opened {
+			_ = node.Close() // it never fails
+		}
+	}()
+	for i, cfg := range configs {
+		cfg.NodeTimeout = cmp.Or(cfg.NodeTimeout, opt.NodeTimeout)
+		node, err := redisnode.New(cfg)
+		if err != nil {
+			return nil, err
+		}
+		nodes[i], opened = node, append(opened, node)
+	}
+	return redlock.New(nodes, opt)
+}
+
+func withDefaults(opt redlock.Options) (redlock.Options, error) {
+	fields := map[timing.Setting]*time.Duration{
+		timing.TTL: &opt.TTL, timing.RenewInterval: &opt.RenewInterval, timing.StopBudget: &opt.StopBudget,
+		timing.NodeTimeout: &opt.NodeTimeout, timing.Quarantine: &opt.Quarantine,
+	}
+	given := timing.Given{}
+	for s, field := range fields {
+		switch *field {
+		case 0:
+		case Off:
+			given[s] = 0
+		default:
+			given[s] = *field
+		}
+	}
+	times, v := given.Times(), given.Check()
+	if times.StopBudget < 0 && os.Getenv(timing.UnsafeVariable) == "1" {
+		v = times.Check()
+	}
+	if v != nil {
+		cause := v.Cause(given.Has)
+		return opt, fmt.Errorf("redislock: %s %v: want %s", cause.Field(), times.Of(cause), v.Want(timing.Setting.Field))
+	}
+	for s, field := range fields {
+		*field = times.Of(s)
+	}
+	opt.KeyPrefix = cmp.Or(opt.KeyPrefix, naming.KeyPrefix)
+	opt.Identity = cmp.Or(opt.Identity, naming.Identity(os.Getenv("POD_NAMESPACE"), os.Getenv("POD_NAME")))
+	opt.CloseNodes = true
+	return opt, nil
+}
