@@ -13,6 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/internal/settings"
+	"github.com/podlease/podlease/internal/timing"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
@@ -81,7 +82,7 @@ func (o *doctorOptions) addFlags(flags *settings.Flags) {
 	flags.Duration(&o.timeout, redisnode.DefaultNodeTimeout, settings.Flag{
 		Name: "node-timeout", Usage: "with --redis: the node timeout of the candidates", Allowed: timeoutAllowed,
 	})
-	flags.Duration(&o.quarantine, settings.LongTTL+time.Second, settings.Flag{
+	flags.Duration(&o.quarantine, timing.DefaultQuarantine, settings.Flag{
 		Name: "quarantine", Usage: "with --redis: the quarantine of the candidates", Allowed: doctorQuarantineAllowed,
 	})
 	addOutputFlag(flags, &o.output)

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,7 +10,6 @@ import (
 	"github.com/podlease/podlease/internal/exec/execcmd"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/settings/nodes"
-	"github.com/podlease/podlease/pkg/election"
 )
 
 const execAbout = `Runs CMD only while podlease exec or its sidecar holds a lease. With --lock and --redis,
@@ -27,8 +25,6 @@ const (
 	// minStopBudget is the shortest time in which the guard and the kernel can stop the processes.
 	minStopBudget = 100 * time.Millisecond
 	budgetAllowed = "a duration of at least 100ms and below --ttl, such as 2500ms, because the command needs time to stop"
-
-	priorityAllowed = "a whole number from -100 to 0"
 )
 
 func (t *tool) execCommand() *cobra.Command {
@@ -97,10 +93,7 @@ func (o *execOptions) AddFlags(f *settings.Flags) {
 	f.Enum(&o.fencing, "redis", []string{"redis", "off"}, settings.Flag{
 		Name: "fencing", Usage: "the source of fencing tokens: a counter on the nodes, or none",
 	})
-	f.Int(&o.priority, 0, settings.Flag{
-		Name: "priority", Usage: "a candidate with a lower priority contends later; a holder keeps its lease",
-		Allowed: priorityAllowed,
-	})
+	f.Priority(&o.priority)
 }
 
 // Complete sets defaults that depend on other settings, and checks all values.
@@ -125,13 +118,13 @@ func (o *execOptions) completeOwn(f *settings.Flags) error {
 	if err != nil {
 		return orSidecar(f, err)
 	}
-	o.warnings = warnings
-	switch {
-	case o.lease.StopBudget < minStopBudget:
+	if o.lease.StopBudget < minStopBudget {
 		return f.Reject("stop-budget", o.lease.StopBudget.String(), budgetAllowed)
-	case o.priority < election.LowestPriority || o.priority > 0:
-		return f.Reject("priority", strconv.Itoa(o.priority), priorityAllowed)
 	}
+	if o.warnings, err = f.CompletePriority(&o.priority); err != nil {
+		return err
+	}
+	o.warnings = append(o.warnings, warnings...)
 	if err := o.schedule.Complete(f); err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package podsettings
 
 import (
 	"fmt"
-	"net"
 	"net/url"
 	"regexp"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/timing"
 )
 
@@ -136,7 +136,7 @@ func checkAppHealth(v string) error {
 		return nil
 	}
 	return fmt.Errorf("must be %q, %q, or an http://, https:// or tcp:// address on loopback with a port, "+
-		"such as http://127.0.0.1:8080/healthz", annotations.Auto, annotations.Off)
+		"without a user, such as http://127.0.0.1:8080/healthz or tcp://127.0.0.1:5432", annotations.Auto, annotations.Off)
 }
 
 func isLoopbackURL(v string) bool {
@@ -147,6 +147,6 @@ func isLoopbackURL(v string) bool {
 	if port, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || port == 0 {
 		return false
 	}
-	ip := net.ParseIP(u.Hostname())
-	return u.Hostname() == "localhost" || (ip != nil && ip.IsLoopback())
+	_, err = probe.ParseLocal(v, nil)
+	return err == nil
 }

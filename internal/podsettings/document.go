@@ -26,6 +26,16 @@ The default lock name has the namespace of the Pod and one of these names:
 2. a Job without a CronJob, or any other owner of the Pod
 3. without an owner: the name of the Pod, or its 'generateName' without the last '-'
 
+### Pods that the webhook refuses
+
+| Pod | why | what works |
+| --- | --- | --- |
+| 'hostNetwork: true' | the whole node could reach the control port | 'hostPort', or ['podlease exec'](exec.md) |
+| Windows | the sidecar runs on Linux only | |
+| a static Pod | the kubelet ignores the webhook | [a sidecar that you write in the manifest](sidecar.md) |
+| a container named 'podlease' | the sidecar has this name | another name |
+| a container with port 8484 or 8485 | the sidecar uses these ports | 'podlease.io/http-port' |
+
 ### Times
 
 3 × renew-interval + node-timeout + stop-budget must be at most 99 % of ttl.

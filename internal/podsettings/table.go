@@ -56,7 +56,7 @@ var table = []Key{
 		Meaning: "A Pod with a lower priority contends later, by a part of the TTL. " +
 			"A holder keeps its lease, whatever its priority is.",
 		Allowed: "a whole number from `-100` to `0`; `1` to `100` are deprecated, and act as `0`",
-		Pattern: `^(0|-[0-9]{1,3})$`, check: checkPriority,
+		Pattern: `^-?[0-9]{1,3}$`, check: checkPriority,
 	},
 	{
 		Name: annotations.Fencing, Author: User, Builtin: annotations.FencingRedis, Flag: "fencing", Chart: "fencing",

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"fmt"
 	"regexp"
 
 	"github.com/podlease/podlease/internal/naming"
@@ -44,6 +45,7 @@ func (i *Identity) addPodFlags(f *Flags) {
 }
 
 const (
+	maxClusterName = 63
 	clusterAllowed = "1 to 63 of A-Z a-z 0-9 . _ -"
 	nameAllowed    = "the name of a Kubernetes object: 1 to 253 of a-z 0-9 . -"
 )
@@ -55,6 +57,14 @@ var (
 	objectUID   = regexp.MustCompile(`^[A-Za-z0-9-]+$`)
 )
 
+// CheckClusterName returns an error if --cluster-name refuses a name.
+func CheckClusterName(name string) error {
+	if len(name) > maxClusterName || !clusterName.MatchString(name) {
+		return fmt.Errorf("%q must be %s", name, clusterAllowed)
+	}
+	return nil
+}
+
 // Complete sets the defaults and checks everything.
 func (i *Identity) Complete(f *Flags) error {
 	i.readPodVariables(f)
@@ -63,7 +73,7 @@ func (i *Identity) Complete(f *Flags) error {
 		pattern     *regexp.Regexp
 		longest     int
 	}{
-		{"cluster-name", i.Cluster, clusterName, 63},
+		{"cluster-name", i.Cluster, clusterName, maxClusterName},
 		{"pod-name", i.PodName, objectName, 253},
 		{"pod-namespace", i.PodNamespace, objectName, 253},
 		{"pod-uid", i.PodUID, objectUID, 64},

@@ -14,8 +14,6 @@ import (
 
 // Bounds of the lease settings. docs/architecture.md gives the reasons.
 const (
-	// LongTTL is the longest TTL that the default quarantine covers.
-	LongTTL = timing.LongTTL
 	// MaxName is the largest number of characters in the name of a lock, or in a prefix. An
 	// identity may be longer, because a Pod's namespace and name together have up to 317.
 	MaxName     = 200

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,6 +13,30 @@ import (
 
 	"github.com/podlease/podlease/internal/podsettings"
 )
+
+// Each setting with a chart value has a line in values.yaml, from which the README is generated.
+func TestValuesHaveTheDefaultsOfTheAnnotations(t *testing.T) {
+	const path, section = chart + "/values.yaml", "\nsidecar:\n"
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var values struct{ Sidecar map[string]yaml.Node }
+	if err := yaml.Unmarshal(raw, &values); err != nil {
+		t.Fatal(err)
+	}
+	var missing []string
+	for _, k := range podsettings.Keys() {
+		if _, ok := values.Sidecar[k.Chart]; k.Chart != "" && !ok {
+			missing = append(missing, "  # -- Default of the annotation "+k.Name+".\n  "+k.Chart+": \"\"\n")
+		}
+	}
+	if *update {
+		put(t, path, strings.Replace(string(raw), section, section+strings.Join(missing, ""), 1))
+	} else if len(missing) > 0 {
+		t.Errorf("%s lacks %q: run go test ./test/chart -update", path, missing)
+	}
+}
 
 // Each value has a description in values.yaml, and the schema repeats it for editors. The values
 // for the sidecar are the defaults of the annotations, and have the same schema as those.
@@ -26,6 +51,7 @@ func TestSchemaMatchesTheValuesAndTheAnnotations(t *testing.T) {
 	if err := yaml.Unmarshal(raw, &values); err != nil {
 		t.Fatal(err)
 	}
+	maps.Copy(properties(properties(want)["sidecar"]), plain(t, podsettings.Schema())) // describe needs new values
 	schema{t, want}.describe("", want, values.Content[0])
 	maps.Copy(properties(properties(want)["sidecar"]), plain(t, podsettings.Schema()))
 	if *update {
@@ -128,6 +154,14 @@ func TestChartExplainsWrongValues(t *testing.T) {
 		if _, err := render(t, "1.37.0", value); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("--set %s: error %v, want one with %q", value, err, message)
 		}
+	}
+}
+
+func TestChartAcceptsAPositivePriority(t *testing.T) {
+	schema := properties(properties(parseSchema(t, chart+"/values.schema.json"))["sidecar"])
+	pattern, _ := schema["priority"].(map[string]any)["pattern"].(string)
+	if !regexp.MustCompile(pattern).MatchString("100") {
+		t.Errorf("the pattern %s refuses priority 100, which existing values may have", pattern)
 	}
 }
 

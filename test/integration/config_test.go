@@ -56,7 +56,7 @@ var _ = Describe("Configuration", func() {
 		Entry(nil, SpecTimeout(behaviour.Timeout), "--app-health-failures", "0"),
 		Entry(nil, SpecTimeout(behaviour.Timeout), "--app-health-interval", "-1s"),
 		Entry(nil, SpecTimeout(behaviour.Timeout), "--on-loss", "panic"),
-		Entry(nil, SpecTimeout(behaviour.Timeout), "--priority", "1"),
+		Entry(nil, SpecTimeout(behaviour.Timeout), "--priority", "101"),
 		Entry(nil, SpecTimeout(behaviour.Timeout), "--native-sidecar", "x"),
 		Entry(nil, SpecTimeout(behaviour.Timeout), "--drain-timeout", "-1s"),
 		Entry(nil, SpecTimeout(behaviour.Timeout), "--password-file", "/nonexistent/password"),

@@ -19,6 +19,8 @@ import (
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
 	"github.com/podlease/podlease/internal/podsettings"
+	"github.com/podlease/podlease/internal/settings"
+	"github.com/podlease/podlease/internal/settings/nodes"
 )
 
 // File is the content of the file that the chart creates from its values.
@@ -99,6 +101,9 @@ func (c *File) check() error {
 		return fmt.Errorf("roleLabel: %q must be a label key with a domain that does not belong to Kubernetes, such as "+
 			"podlease.io/role", c.RoleLabel)
 	}
+	if err := settings.CheckClusterName(c.ClusterName); err != nil && c.ClusterName != "" {
+		return fmt.Errorf("clusterName: %w", err)
+	}
 	for name, q := range c.Quorums {
 		if err := q.check(); err != nil {
 			return fmt.Errorf("quorums.%s.%w", name, err)
@@ -120,6 +125,11 @@ func (q *Quorum) check() error {
 		return fmt.Errorf("keyPrefix: %q must have at most 200 characters, only A-Z a-z 0-9 . _ : / -", q.KeyPrefix)
 	case q.Deployed() && (q.SecretName == "" || !q.CopySecret):
 		return errors.New("aclSecretName requires secretName and copySecret")
+	case q.Username != "" && !settings.IsPrintable(q.Username, settings.MaxName):
+		return fmt.Errorf("username: %q must be %s", q.Username, settings.PrintableText(settings.MaxName))
+	}
+	if _, err := nodes.ParseList(q.Nodes); err != nil {
+		return fmt.Errorf("nodes: %w", err)
 	}
 	if _, err := q.Selector(); err != nil {
 		return fmt.Errorf("namespaces: %w", err)

@@ -3,6 +3,7 @@ package injection
 import (
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -282,7 +283,11 @@ func httpAddress(c *corev1.Container, get *corev1.HTTPGetAction) string {
 	if get.Scheme == corev1.URISchemeHTTPS {
 		scheme = "https"
 	}
-	return scheme + "://" + net.JoinHostPort("127.0.0.1", port) + "/" + strings.TrimPrefix(get.Path, "/")
+	origin, path := scheme+"://"+net.JoinHostPort("127.0.0.1", port), "/"+strings.TrimPrefix(get.Path, "/")
+	if _, err := url.Parse(origin + path); err != nil { // the kubelet takes such a path literally
+		path = (&url.URL{Path: path}).EscapedPath()
+	}
+	return origin + path
 }
 
 // portOf finds a probe's port as the kubelet does, by number or by name. It returns an empty string

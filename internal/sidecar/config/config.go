@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/apiserver"
 	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/settings/nodes"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
-	"github.com/podlease/podlease/pkg/election"
 )
 
 // Values of --publish, --fencing and --on-loss.
@@ -24,9 +24,9 @@ const (
 	PublishKubernetes = "kubernetes"
 	PublishNone       = "none"
 
-	FencingRedis      = "redis"
-	FencingKubernetes = "kubernetes"
-	FencingOff        = "off"
+	FencingRedis      = annotations.FencingRedis
+	FencingKubernetes = annotations.FencingKubernetes
+	FencingOff        = annotations.Off
 
 	OnLossNone = "none"
 	OnLossExit = "exit"
@@ -108,7 +108,6 @@ var controlListenFlag = settings.Flag{
 
 const (
 	addressAllowed  = "host:port or :port, with a port from 0 to 65535"
-	priorityAllowed = "a whole number from -100 to 0"
 	failuresAllowed = "a whole number from 1 to 100"
 	intervalAllowed = "a duration from 100ms to 1m, such as 1s"
 	drainAllowed    = "a duration from 0s to 24h, such as 25s"
@@ -133,7 +132,7 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 		Usage: "the directory of a downward-API volume with the files annotations and labels; " +
 			"the sidecar applies changed annotations and restores the role label",
 	})
-	f.String(&c.RoleLabel, "podlease.io/role", settings.Flag{
+	f.String(&c.RoleLabel, annotations.Role, settings.Flag{
 		Name: "role-label", Usage: "the key of the Pod's role label", Allowed: labelAllowed,
 	})
 	f.Bool(&c.ReadinessGate, false, settings.Flag{
@@ -164,10 +163,7 @@ func (c *Config) addWorkloadFlags(f *settings.Flags) {
 	f.Enum(&c.OnLoss, OnLossNone, []string{OnLossNone, OnLossExit}, settings.Flag{
 		Name: "on-loss", Usage: "when the sidecar loses the lease: do nothing, or exit with code 42",
 	})
-	f.Int(&c.Priority, 0, settings.Flag{
-		Name: "priority", Usage: "a candidate with a lower priority contends later; a holder keeps its lease",
-		Allowed: priorityAllowed,
-	})
+	f.Priority(&c.Priority)
 	f.Bool(&c.NativeSidecar, false, settings.Flag{
 		Name:  "native-sidecar",
 		Usage: "the workload has already stopped when the sidecar gets SIGTERM, as with Kubernetes' native sidecars",
@@ -189,7 +185,7 @@ func (c *Config) parse(f *settings.Flags, args, env []string) error {
 	c.Warnings = warnings
 	for _, complete := range []func(*settings.Flags) error{
 		c.Run.Complete, c.Identity.Complete, c.checkAddresses, c.checkPod, c.checkWorkload, c.checkFencing,
-		c.checkKubeconfig,
+		c.checkKubeconfig, c.completePriority,
 	} {
 		if err := complete(f); err != nil {
 			return err
@@ -308,12 +304,16 @@ func (c *Config) checkWorkload(f *settings.Flags) error {
 		return f.Reject("app-health-failures", strconv.Itoa(c.AppHealthFailures), failuresAllowed)
 	case c.AppHealthInterval < 100*time.Millisecond || c.AppHealthInterval > time.Minute:
 		return f.Reject("app-health-interval", c.AppHealthInterval.String(), intervalAllowed)
-	case c.Priority < election.LowestPriority || c.Priority > 0:
-		return f.Reject("priority", strconv.Itoa(c.Priority), priorityAllowed)
 	case c.DrainTimeout < 0 || c.DrainTimeout > 24*time.Hour:
 		return f.Reject("drain-timeout", c.DrainTimeout.String(), drainAllowed)
 	}
 	return nil
+}
+
+func (c *Config) completePriority(f *settings.Flags) error {
+	warnings, err := f.CompletePriority(&c.Priority)
+	c.Warnings = append(c.Warnings, warnings...)
+	return err
 }
 
 func (c *Config) checkFencing(f *settings.Flags) error {

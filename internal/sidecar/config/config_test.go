@@ -205,3 +205,10 @@ func TestNegativeStopBudgetNeedsUnsafeTesting(t *testing.T) {
 		t.Errorf("stop budget %v, unsafe %v, want -1s and true", o.Lease.StopBudget, o.Lease.Unsafe)
 	}
 }
+
+func TestPositivePriorityActsAsZero(t *testing.T) {
+	o := mustParse(t, nil, "--priority=100")
+	if o.Priority != 0 || len(o.Warnings) != 1 || !strings.Contains(o.Warnings[0], "priority 100 acts as 0") {
+		t.Errorf("priority %d, warnings %q, want 0 and a warning", o.Priority, o.Warnings)
+	}
+}

@@ -17,10 +17,11 @@ import (
 
 // subcommands are the subcommands. Each sends a request to the running sidecar.
 var subcommands = []struct{ name, about string }{
+	{"retire", "Keeps the sidecar's term until SIGTERM, and begins no new one. Use it in a preStop hook."},
 	{"drain", "Ends the sidecar's term, but keeps the lease, and does not contend. Use it in a preStop hook."},
 	{"step-down", "Releases the sidecar's lease, and does not contend for the time in --for."},
 	{"pause", "Releases the sidecar's lease, and does not contend until resume."},
-	{"resume", "Lets the sidecar contend again after drain, step-down or pause."},
+	{"resume", "Lets the sidecar contend again after retire, drain, step-down or pause."},
 	{"stopped", "Reports that the workload has stopped, so that a hand-over does not wait for the stop budget."},
 }
 

@@ -56,6 +56,7 @@ func TestSubcommandSendsItsRequest(t *testing.T) {
 		want string
 	}{
 		"drain":                 {[]string{"drain"}, "drain"},
+		"retire":                {[]string{"retire"}, "retire"},
 		"pause":                 {[]string{"pause"}, "pause"},
 		"resume":                {[]string{"resume"}, "resume"},
 		"stopped":               {[]string{"stopped"}, "stopped"},
