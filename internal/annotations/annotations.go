@@ -39,6 +39,10 @@ const (
 	ActiveSince  = Prefix + "active-since"
 	Lowered      = Prefix + "lowered"
 	Reason       = Prefix + "reason"
+
+	PriorityLimit = Prefix + "priority-limit"
+	SavedPriority = Prefix + "saved-priority"
+	LockPaused    = Prefix + "lock-paused"
 )
 
 // SharedLocks begins the names of locks that several namespaces share. No namespace has such a
@@ -52,8 +56,17 @@ const ActiveCondition = Prefix + "active"
 // the new revision's command has run.
 const CommandWorks = Prefix + "command-works"
 
-// CommandFailed is the reason of the condition CommandWorks after a failure.
-const CommandFailed = "CommandFailed"
+// Reasons of the condition CommandWorks after a failure.
+const (
+	CommandFailed   = "CommandFailed"
+	CommandNotReady = "CommandNotReady"
+)
+
+// Reasons of ActiveCondition while the sidecar runs the readiness probe of a command.
+const (
+	AppReady    = "AppReady"
+	AppNotReady = "AppNotReady"
+)
 
 // Values that several packages use.
 const (

@@ -182,6 +182,8 @@ type Status struct {
 	Fencing string `json:"fencing"`
 	// App is the name of the app container.
 	App string `json:"app"`
+	// PriorityLimit is true if the sidecar follows podlease.io/priority-limit.
+	PriorityLimit bool `json:"priorityLimit,omitempty"`
 }
 
 // ReadStatus reads the annotation podlease.io/status. It returns false if the annotation is missing
