@@ -6,11 +6,14 @@ package main
 import (
 	"context"
 	"os"
+
+	"github.com/podlease/podlease/internal/exec/keeper"
 )
 
 // version is set by the linker in a release build.
 var version = "(devel)"
 
 func main() {
+	keeper.Main()
 	os.Exit(run(context.Background(), os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 }

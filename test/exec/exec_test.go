@@ -3,15 +3,16 @@ package exec_test
 import (
 	"context"
 	"errors"
-	"net/http"
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/podlease/podlease/internal/boottime"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
@@ -65,11 +66,7 @@ func withoutQuorum(nodes []*redistest.Server, f func(frozen time.Duration)) {
 
 var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 	for name, fault := range map[string]func(context.Context, *twoPods){
-		"steps down": func(ctx context.Context, p *twoPods) {
-			response, err := p.first.Post(ctx, "/v1/step-down?for=1m")
-			Expect(err).NotTo(HaveOccurred())
-			Expect(response.Status).To(Equal(http.StatusAccepted), response.Body)
-		},
+		"steps down":   func(ctx context.Context, p *twoPods) { stepDown(ctx, p.first) },
 		"gets SIGTERM": func(_ context.Context, p *twoPods) { p.first.Terminate() },
 		"is killed":    func(_ context.Context, p *twoPods) { p.first.Crash() },
 		"is frozen":    func(_ context.Context, p *twoPods) { Expect(p.first.Freeze()).To(Succeed()) },
@@ -99,14 +96,13 @@ var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 		expectNoOverlap(p.old, p.next)
 	}, SpecTimeout(behaviour.Timeout))
 
-	It("is killed as soon as podlease exec continues after a freeze longer than the lease", func(ctx SpecContext) {
+	It("is killed before another candidate is active, when podlease exec is frozen too", func(ctx SpecContext) {
 		p := startTwoPods(ctx)
 		Expect(p.old.Freeze()).To(Succeed())
 		p.first.Crash()
-		behaviour.ExpectActive(ctx, p.second)
-		Expect(p.old.running()).To(BeTrue()) // nothing could end it: storage must reject its fencing token
+		p.expectHandOver(ctx)
 		Expect(p.old.Thaw()).To(Succeed())
-		Eventually(p.old.running).WithContext(ctx).Should(BeFalse())
+		Eventually(p.old.Output).WithContext(ctx).Should(ContainSubstring("command exited"))
 		Expect(p.old.tokens()).To(HaveLen(1))
 	}, SpecTimeout(behaviour.Timeout))
 })
@@ -216,7 +212,6 @@ var _ = Describe("A command beside a sidecar", func() {
 var _ = Describe("A command with its own lease", func() {
 	It("runs in one of two candidates, and in the other one after the first is killed", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(3)
-		// The command starts no processes: when podlease exec is killed, it cannot end them.
 		old := dir.start("old", sleeps, contend("old", redis)...)
 		old.expectReady(ctx)
 		next := dir.start("next", sleeps, contend("next", redis)...)
@@ -360,6 +355,22 @@ func unshare(ctx context.Context, flags ...string) []string {
 	return wrapper
 }
 
+// newContainer returns the beginning of a command line that runs in one new mount namespace. In the
+// machine's own namespace, a probe also finds the commands of other tests.
+func newContainer(ctx context.Context) []string {
+	GinkgoHelper()
+	argv := append(unshare(ctx, "--mount"), "sh", "-c", "echo ready; exec sleep 600")
+	first, err := child.Start(exec.CommandContext(ctx, argv[0], argv[1:]...))
+	Expect(err).NotTo(HaveOccurred())
+	DeferCleanup(first.Kill)
+	Eventually(first.Output).WithContext(ctx).Should(Equal("ready\n"))
+	enter := []string{"nsenter", "--target=" + strconv.Itoa(first.PID()), "--mount"}
+	if slices.Contains(argv, "--user") {
+		enter = append(enter, "--user", "--preserve-credentials")
+	}
+	return enter
+}
+
 // probe runs podlease exec probe with a check that returns 9, and returns the exit code.
 func probe(ctx context.Context, wrapper ...string) int {
 	GinkgoHelper()
@@ -375,14 +386,16 @@ func probe(ctx context.Context, wrapper ...string) int {
 
 var _ = Describe("podlease exec probe", func() {
 	It("succeeds while no command runs, and otherwise returns the result of the check", func(ctx SpecContext) {
+		inside := newContainer(ctx)
 		eventually := func() AsyncAssertion {
-			return Eventually(func() int { return probe(ctx) }).WithContext(ctx).WithPolling(50 * time.Millisecond)
+			return Eventually(func() int { return probe(ctx, inside...) }).WithContext(ctx).
+				WithPolling(50 * time.Millisecond)
 		}
 		s := sidecar("only", nodes(1))
-		Expect(probe(ctx)).To(BeZero())
-		c := newLockDir().start("old", ignoresSIGTERM, follow(s)...)
+		Expect(probe(ctx, inside...)).To(BeZero())
+		c := newLockDir().startIn(inside, "old", ignoresSIGTERM, follow(s)...)
 		c.expectReady(ctx)
-		Expect(probe(ctx)).To(Equal(9))
+		Expect(probe(ctx, inside...)).To(Equal(9))
 		// Each container of a Pod has its own mount namespace.
 		Expect(probe(ctx, unshare(ctx, "--mount")...)).To(BeZero(), "the probe found the command of another container")
 		_, err := s.Post(ctx, "/v1/pause")
@@ -393,6 +406,5 @@ var _ = Describe("podlease exec probe", func() {
 		eventually().Should(Equal(9))
 		Expect(c.Signal(syscall.SIGKILL)).To(Succeed())
 		eventually().Should(BeZero())
-		c.killTree() // in a container, the kernel would end the processes of the command
 	}, SpecTimeout(behaviour.Timeout))
 })

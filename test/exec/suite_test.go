@@ -4,6 +4,7 @@ package exec_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,6 +30,8 @@ var (
 	tool, copied sidecartest.Program
 )
 
+var programs = flag.String("exec.programs", "", "test the programs in this folder instead of building them")
+
 func TestExec(t *testing.T) {
 	RegisterFailHandler(Fail)
 	RunSpecs(t, "Exec")
@@ -37,6 +40,11 @@ func TestExec(t *testing.T) {
 var _ = BeforeSuite(func(ctx SpecContext) {
 	SetDefaultEventuallyTimeout(behaviour.Timeout)
 	SetDefaultEventuallyPollingInterval(2 * time.Millisecond)
+	if *programs != "" {
+		in := func(name string) sidecartest.Program { return sidecartest.Program(filepath.Join(*programs, name)) }
+		sidecarProgram, tool, copied = in("podlease-sidecar"), in("podlease"), in("podlease-exec")
+		return
+	}
 	sidecarProgram = sidecartest.Build(GinkgoTB())
 	tool = sidecartest.BuildTool(GinkgoTB())
 	copied = sidecartest.Program(filepath.Join(GinkgoT().TempDir(), "podlease"))
@@ -154,11 +162,10 @@ func (d lockDir) file(name string) string { return filepath.Join(string(d), name
 
 // end ends podlease exec and all processes of its command.
 func (c *command) end() {
-	_ = c.Thaw()
-	_ = c.Signal(syscall.SIGQUIT)
+	_ = c.Signal(syscall.SIGKILL)
 	select {
 	case <-c.Done():
-	case <-time.After(5 * time.Second): // a command that ignores signals runs until the lease ends
+	case <-time.After(5 * time.Second): // the keeper is frozen, or may not kill the command
 		c.killTree()
 	}
 }
@@ -194,7 +201,8 @@ func (c *command) running() bool {
 // expectReady waits until all processes of the command run.
 func (c *command) expectReady(ctx context.Context) {
 	GinkgoHelper()
-	Eventually(c.readLog).WithContext(ctx).Should(ContainSubstring("ready"), c.Output())
+	Eventually(c.readLog).WithContext(ctx).Should(MatchRegexp("ready|overlap"), c.Output())
+	expectNoOverlap(c)
 	Expect(c.running()).To(BeTrue())
 }
 

@@ -11,7 +11,9 @@ import (
 
 	"github.com/podlease/podlease/internal/boottime"
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exec/keeper"
 	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/logging"
 	"github.com/podlease/podlease/internal/probe"
 )
 
@@ -25,14 +27,23 @@ func (o *Options) Follow(ctx context.Context, p Process) error {
 	})
 }
 
-// Run runs the command while there is a leadership.
+// Run runs the command while there is a leadership. It always returns an exit.Code: it writes an
+// error itself, so that a blocked log cannot keep the program from exiting.
 func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // NewWriter cannot see the file
+	stderr := logging.NewWriter(keeper.BackgroundWriter{Out: p.Stderr})
+	defer stderr.Flush()
+	log := o.logging.Logger(stderr)
+	stderr.ReportTo(log)
+	return exit.Code(exit.Report(o.runGuard(ctx, p.Env, open, log), "podlease", stderr))
+}
+
+func (o *Options) runGuard(ctx context.Context, env []string, open Opener, log logr.Logger) error {
 	ctx = context.WithoutCancel(ctx) // the guard handles signals itself
 	signals := make(chan os.Signal, 16)
-	signal.Notify(signals, forwardedSignals()...)
+	signal.Notify(signals, keeper.ForwardedSignals()...)
 	defer signal.Stop(signals)
-	log := o.logging.Logger(p.Stderr)
-	process, err := guard.NewProcess(o.command, p.Env)
+	command, err := keeper.NewCommand(o.command, env, log)
 	if err != nil {
 		return err
 	}
@@ -47,7 +58,7 @@ func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 	}
 	defer end()
 	code, err := guard.Run(ctx, guard.Config{
-		Leadership: leadership, Command: process, Signals: signals,
+		Leadership: leadership, Command: command, Signals: signals,
 		Wait: o.wait, ExitOnLoss: o.onLoss == onLossExit, Clock: boottime.Now, Alarm: alarm, Log: log,
 	})
 	if err != nil {
@@ -56,22 +67,7 @@ func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 	return exit.Code(code)
 }
 
-// forwardedSignals returns the signals that the command also gets. A signal that the caller
-// ignores, as nohup does, stays ignored.
-func forwardedSignals() []os.Signal {
-	var out []os.Signal
-	for _, s := range []syscall.Signal{
-		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM,
-		syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGWINCH,
-	} {
-		if !signal.Ignored(s) {
-			out = append(out, s)
-		}
-	}
-	return out
-}
-
-func runningFor() (bool, time.Duration, error) { return guard.RunningFor() }
+func runningFor() (bool, time.Duration, error) { return keeper.RunningFor() }
 
 func runCheck(ctx context.Context, command []string, p Process) (code int, err error) {
 	return probe.RunCommand(ctx, command, p.Env, p.Stdout, p.Stderr)

@@ -37,11 +37,15 @@ func (a *BootAlarm) listen() {
 			return
 		}
 		if binary.NativeEndian.Uint64(times[:]) > 0 {
-			select {
-			case a.rings <- struct{}{}:
-			default:
-			}
+			a.ring()
 		}
+	}
+}
+
+func (a *BootAlarm) ring() {
+	select {
+	case a.rings <- struct{}{}:
+	default:
 	}
 }
 
@@ -49,7 +53,7 @@ func (a *BootAlarm) listen() {
 func (a *BootAlarm) Set(at time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(at, 1).Nanoseconds())} // zero turns the timer off
 	if err := unix.TimerfdSettime(a.fd, unix.TFD_TIMER_ABSTIME, &spec, nil); err != nil {
-		a.rings <- struct{}{} // the guard must check the clock too early rather than never
+		a.ring() // the guard must check the clock too early rather than never
 	}
 }
 

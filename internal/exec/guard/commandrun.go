@@ -4,10 +4,13 @@ package guard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/podlease/podlease/internal/exit"
 )
 
 // commandRun is one run of the command in one term.
@@ -28,6 +31,7 @@ type commandRun struct {
 	sentTERM    bool          // stop has sent a SIGTERM
 	gotTERM     bool          // the guard has forwarded a SIGTERM
 	killed      bool
+	refused     bool // the log says that the guard may not kill a process
 	skippedTERM bool // the guard has not forwarded a SIGTERM, because of sentTERM
 }
 
@@ -42,15 +46,30 @@ func killMargin(budget time.Duration) time.Duration {
 func (g *guard) runCommand(ctx context.Context, first Reply) (code int, lost bool, err error) {
 	r := &commandRun{guard: g, term: first.Term}
 	r.extend(first)
+	witness, end, err := g.Leadership.Begin(ctx, first.Term)
+	if err != nil {
+		return 0, false, fmt.Errorf("%w: %w", ErrTooLate, err)
+	}
+	defer end()
 	g.Log.Info("lease held, starting the command", "term", first.Term, "token", first.FencingToken)
-	r.processes, err = g.Command.Start(environment(first), func() bool { return g.Clock() < r.activeUntil })
+	r.processes, err = g.Command.Start(Launch{Env: environment(first), Deadline: r.deadline(), Witness: witness})
 	if err != nil {
 		return 0, false, err
 	}
 	r.run(ctx)
-	g.Log.Info("command exited", "term", r.term, "code", r.processes.Code(), "lost", r.lost)
-	return r.processes.Code(), r.lost, nil
+	result, err := r.processes.Result()
+	if errors.Is(err, ErrTooLate) && g.endRequested {
+		return exit.Signalled + int(syscall.SIGTERM), true, nil
+	}
+	if err != nil {
+		return 0, false, err
+	}
+	lost = r.lost || result.Interrupted
+	g.Log.Info("command exited", "term", r.term, "code", result.Code, "lost", lost)
+	return result.Code, lost, nil
 }
+
+func (r *commandRun) deadline() Deadline { return Deadline{Stop: r.activeUntil, Kill: r.killBy} }
 
 func environment(a Reply) []string {
 	env := []string{"PODLEASE_TERM=" + a.Term}
@@ -64,16 +83,17 @@ func environment(a Reply) []string {
 }
 
 func (r *commandRun) run(ctx context.Context) {
-	again := time.NewTicker(killInterval)
+	again := time.NewTicker(KillInterval)
 	again.Stop()
 	defer again.Stop()
 	main, done := r.processes.Main(), ctx.Done()
 	for {
 		if now := r.Clock(); r.check(now) {
-			again.Reset(killInterval)
+			again.Reset(KillInterval)
 		} else {
 			r.Alarm.Set(r.next())
 		}
+		r.processes.SetDeadline(r.deadline())
 		select {
 		case <-r.processes.Gone():
 			return
@@ -149,19 +169,18 @@ func (r *commandRun) extend(a Reply) {
 // end ends the term.
 func (r *commandRun) end(reason string) {
 	r.over = true
-	late := r.Clock() >= r.killBy
-	if late { // for example after a suspend: kill first, and log later
-		r.kill()
-	}
 	select {
 	case <-r.processes.Main(): // the command exited by itself before the term ended
 	default:
 		r.lost = true
-		r.Log.Info("term ended, stopping the command", "term", r.term, "reason", reason,
-			"killIn", max(r.killBy-r.Clock(), 0).String())
 	}
-	if !late {
-		r.stop()
+	left := max(r.killBy-r.Clock(), 0)
+	if left == 0 { // for example after a suspend
+		r.kill()
+	}
+	r.stop()
+	if r.lost {
+		r.Log.Info("term ended, stopping the command", "term", r.term, "reason", reason, "killIn", left.String())
 	}
 }
 
@@ -182,11 +201,14 @@ func (r *commandRun) stop() {
 // kill sends SIGKILL. The guard repeats it until all processes are gone, because a new process may
 // miss the signal.
 func (r *commandRun) kill() {
-	r.processes.Signal(syscall.SIGKILL)
-	if !r.killed {
-		r.killed = true
+	switch err := r.processes.Kill(); {
+	case err != nil && !r.refused:
+		r.refused = true
+		r.Log.Error(err, "podlease exec may not kill the command: it keeps running", "term", r.term)
+	case !r.killed:
 		r.Log.Info("killing the command's processes", "term", r.term)
 	}
+	r.killed = true
 }
 
 // commandEnded stops processes that outlive the command. The candidate keeps the lease until they

@@ -5,14 +5,13 @@ package guard
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -22,8 +21,8 @@ const Forever time.Duration = -1
 const (
 	// waitInterval is how often the guard checks whether Config.Wait is over.
 	waitInterval = 100 * time.Millisecond
-	// killInterval is the time between two SIGKILLs, which the guard repeats until no process is left.
-	killInterval = 25 * time.Millisecond
+	// KillInterval is the time between two SIGKILLs, which the guard repeats until no process is left.
+	KillInterval = 25 * time.Millisecond
 	// startupTime is how long a candidate may need after its start to find the holder. With a wait of
 	// 0 s, the guard gives up after that time.
 	startupTime = 3 * time.Second
@@ -72,6 +71,9 @@ type Leadership interface {
 	// Follow calls report at intervals and after each change until ctx ends. It returns an error if
 	// there can be no more replies.
 	Follow(ctx context.Context, report func(Reply)) error
+	// Begin announces that the command starts in this term. The witness may be nil, see
+	// Launch.Witness. The caller must call end. After an error, the command must not start.
+	Begin(ctx context.Context, term string) (witness syscall.Conn, end func(), err error)
 	// RecordRun records on a quorum of nodes that the run Reply.RunID has succeeded.
 	RecordRun(ctx context.Context) error
 	// Ended reports that all of the command's processes have exited, so that a hand-over does not wait
@@ -90,24 +92,49 @@ const (
 	Failed                     // the command failed or did not start
 )
 
-// Command starts the command.
-type Command interface {
-	// Start adds env to the command's environment. It calls allowed immediately before the start, and
-	// returns ErrTooLate if that returns false.
-	Start(env []string, allowed func() bool) (ProcessTree, error)
+// Deadline says when a command must end, on the guard's clock.
+type Deadline struct {
+	Stop time.Duration // when it gets SIGTERM
+	Kill time.Duration // when it gets SIGKILL, so that its processes are dead in time
 }
 
-// ProcessTree is a running command with all processes that it started.
-type ProcessTree interface {
-	// Signal sends a signal to all processes.
+// Launch is one start of the command.
+type Launch struct {
+	// Env is added to the command's environment.
+	Env []string
+	// Deadline applies until ProcessTree.SetDeadline. The command does not start after it.
+	Deadline Deadline
+	// Witness must stay open exactly as long as a process of the command lives, even if the guard
+	// dies or is frozen. It may be nil.
+	Witness syscall.Conn
+}
+
+// Command starts the command.
+type Command interface {
+	Start(l Launch) (ProcessTree, error)
+}
+
+// ProcessTree is a running command with all processes that it started. No method blocks.
+type ProcessTree interface { //nolint:interfacebloat // three orders and three results
+	// SetDeadline replaces the deadline, which the tree enforces even if the guard is frozen.
+	SetDeadline(d Deadline)
+	// Signal sends a signal to the command. SIGTERM and SIGCONT reach all processes.
 	Signal(sig syscall.Signal)
+	// Kill sends SIGKILL to all processes. It returns an error if it may not kill one of them.
+	Kill() error
 	// Main returns a channel that is closed when the command's own process has exited.
 	Main() <-chan struct{}
 	// Gone returns a channel that is closed when all processes have exited.
 	Gone() <-chan struct{}
-	// Code returns the exit code of the command's own process, or 128 + n if signal n killed it. Call
-	// it after Main is closed.
-	Code() int
+	// Result returns an error, such as ErrTooLate, if the command has not started. Call it after
+	// Gone is closed.
+	Result() (Result, error)
+}
+
+// Result says how the command's own process has ended.
+type Result struct {
+	Code        int  // its exit code, or 128 + n if signal n killed it
+	Interrupted bool // it still ran at the deadline
 }
 
 // Alarm rings at a time of the guard's clock. If that time is in the past, or passes while the
@@ -118,8 +145,8 @@ type Alarm interface {
 	Rings() <-chan struct{}
 }
 
-// ErrTooLate means that the term ended before the command started.
-var ErrTooLate = errors.New("the term ended before the command started")
+// ErrTooLate means that the command has not started, because the term may have ended.
+var ErrTooLate = errors.New("the term may have ended")
 
 // Config has the settings of a guard.
 type Config struct {
@@ -136,7 +163,8 @@ type Config struct {
 	// Clock is a monotonic clock that continues while the machine is suspended.
 	Clock func() time.Duration
 	Alarm Alarm
-	Log   logr.Logger
+	// Log must not block.
+	Log logr.Logger
 }
 
 type guard struct {
@@ -149,7 +177,7 @@ type guard struct {
 }
 
 // Run waits until the candidate is active, runs the command until it exits or the term ends, and
-// returns the command's exit code. It returns an *ExitError, or an error of Command.Start or
+// returns the command's exit code. It returns an *exit.Error, or an error of Command.Start or
 // Leadership.Follow.
 func Run(ctx context.Context, cfg Config) (int, error) {
 	g := &guard{Config: cfg, replies: make(chan Reply), failed: make(chan error, 1)}
@@ -171,7 +199,7 @@ func Run(ctx context.Context, cfg Config) (int, error) {
 		code, lost, err := g.runCommand(ctx, first)
 		switch {
 		case errors.Is(err, ErrTooLate):
-			g.Log.Info("command not started: the term ended first", "term", first.Term)
+			g.Log.Info("command not started", "term", first.Term, "reason", err.Error())
 			continue
 		case err != nil:
 			g.reportEnd(ctx, Failed)
@@ -189,7 +217,7 @@ func Run(ctx context.Context, cfg Config) (int, error) {
 		case !lost || g.endRequested:
 			return code, nil
 		case last:
-			return 0, &ExitError{ExitLost, "the lease was lost while the command ran"}
+			return 0, &exit.Error{Code: exit.Lost, Text: "the lease was lost while the command ran"}
 		}
 	}
 }
@@ -223,121 +251,4 @@ func (g *guard) reportEnd(ctx context.Context, outcome Outcome) {
 		g.Log.Info("end of the command not reported to the candidate: a hand-over may take longer by the stop budget",
 			"reason", err.Error())
 	}
-}
-
-// waitForLease waits until the candidate is active, and returns its first reply in this state.
-func (g *guard) waitForLease(ctx context.Context) (Reply, error) {
-	w := leaseWait{guard: g, began: g.Clock()}
-	tick, stop := g.waitTicks()
-	defer stop()
-	for {
-		select {
-		case a := <-g.replies:
-			if a.State == election.StateRan {
-				return Reply{}, &ExitError{0, "the command does not start: " + a.Reason}
-			}
-			if w.allowsStart(a) {
-				return a, nil
-			}
-		case sig := <-g.Signals:
-			if n, ends := requestsExit(sig); ends {
-				return Reply{}, &ExitError{128 + n, fmt.Sprintf("signal %q ended the wait for the lease", sig)}
-			}
-		case err := <-g.failed:
-			return Reply{}, err
-		case <-ctx.Done():
-			return Reply{}, ctx.Err()
-		case <-tick:
-		}
-		if w.over() {
-			return Reply{}, w.giveUp()
-		}
-	}
-}
-
-// waitTicks returns a ticker for checking whether the wait is over, or nil if it has no limit.
-func (g *guard) waitTicks() (c <-chan time.Time, stop func()) {
-	if g.Wait < 0 {
-		return nil, func() {}
-	}
-	ticker := time.NewTicker(waitInterval)
-	return ticker.C, ticker.Stop
-}
-
-// requestsExit reports whether a signal usually asks a program to exit.
-func requestsExit(sig os.Signal) (number int, ends bool) {
-	s, _ := sig.(syscall.Signal)
-	switch s {
-	case syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT:
-		return int(s), true
-	default:
-		return int(s), false
-	}
-}
-
-// leaseWait is one wait for the lease.
-type leaseWait struct {
-	*guard
-	began    time.Duration
-	last     Reply
-	answered bool
-	logged   string // the last reason in the log, without digits
-}
-
-// allowsStart reports whether the command may start after a reply. If the request is older than
-// the wait, the reply may be about an earlier term.
-func (w *leaseWait) allowsStart(a Reply) bool {
-	if a.Sent < w.began {
-		return false
-	}
-	if a.Active && w.Clock() < a.Sent+a.ValidFor {
-		return true
-	}
-	w.last = a
-	w.answered = w.answered || a.Err == nil
-	if reason := election.WithoutDigits(w.reason()); reason != w.logged {
-		w.logged = reason
-		w.Log.Info("waiting for the lease", "reason", w.reason())
-	}
-	return false
-}
-
-func (w *leaseWait) reason() string {
-	switch {
-	case w.last.Err != nil:
-		return w.last.Err.Error()
-	case w.last.Reason != "":
-		return w.last.Reason
-	}
-	return "no reply yet"
-}
-
-// over reports whether the guard must give up now.
-func (w *leaseWait) over() bool {
-	waited := w.Clock() - w.began
-	if w.Wait == 0 {
-		return w.unavailable() || waited >= startupTime
-	}
-	return w.Wait > 0 && waited >= w.Wait
-}
-
-// unavailable reports whether the candidate knows that the lease is not available.
-func (w *leaseWait) unavailable() bool {
-	return w.last.Err == nil && !w.last.Active && !slices.Contains(startupStates, w.last.State)
-}
-
-// startupStates are the states that a candidate leaves soon after its start.
-var startupStates = []election.State{
-	"", election.StateContending, election.StateWaitingForToken, election.StateNoQuorum, election.StateNoCommand,
-}
-
-// giveUp returns the error for the end of the wait. Without any reply, the settings are probably
-// wrong, so the exit code differs from the code for a held lock.
-func (w *leaseWait) giveUp() error {
-	code := ExitGaveUp
-	if !w.answered {
-		code = 1
-	}
-	waited := (w.Clock() - w.began).Round(time.Millisecond)
-	return &ExitError{code, fmt.Sprintf("gave up waiting for the lease after %v: %s", waited, w.reason())}
 }

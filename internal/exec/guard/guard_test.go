@@ -17,6 +17,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -48,6 +49,8 @@ type fixture struct {
 	notRecorded error // their result
 	started     []*fakeCommand
 	got         map[*fakeCommand][]signal
+
+	refusedTerm string // Begin refuses it
 
 	start func(*fakeCommand) error // called when the guard starts the command
 	code  int
@@ -135,6 +138,14 @@ func (s *fixture) Follow(ctx context.Context, report func(guard.Reply)) error {
 	}
 }
 
+// Begin implements guard.Leadership.
+func (s *fixture) Begin(_ context.Context, term string) (witness syscall.Conn, end func(), err error) {
+	if term == s.refusedTerm {
+		return nil, nil, errors.New("not active in that term")
+	}
+	return nil, func() {}, nil
+}
+
 // RecordRun implements guard.Leadership.
 func (s *fixture) RecordRun(context.Context) error {
 	s.mu.Lock()
@@ -164,12 +175,12 @@ func (s *fixture) commands() []*fakeCommand {
 }
 
 // Start implements guard.Command.
-func (s *fixture) Start(env []string, allowed func() bool) (guard.ProcessTree, error) {
-	f := &fakeCommand{fixture: s, env: env, main: make(chan struct{}), gone: make(chan struct{})}
+func (s *fixture) Start(l guard.Launch) (guard.ProcessTree, error) {
+	f := &fakeCommand{fixture: s, env: l.Env, main: make(chan struct{}), gone: make(chan struct{})}
 	if err := s.start(f); err != nil {
 		return nil, err
 	}
-	if !allowed() {
+	if s.now() >= l.Deadline.Stop {
 		return nil, guard.ErrTooLate
 	}
 	s.mu.Lock()
@@ -232,12 +243,12 @@ func (s *fixture) result() (int, error) {
 	return s.code, s.err
 }
 
-// wantExit checks that the guard ends with an ExitError.
+// wantExit checks that the guard ends with an exit.Error.
 func (s *fixture) wantExit(code int, text string) {
 	s.t.Helper()
 	_, err := s.result()
-	exit, ok := errors.AsType[*guard.ExitError](err)
-	if !ok || exit.Code != code || !strings.Contains(exit.Text, text) {
+	e, ok := errors.AsType[*exit.Error](err)
+	if !ok || e.Code != code || !strings.Contains(e.Text, text) {
 		s.t.Errorf("ended with %v, want code %d and %q", err, code, text)
 	}
 }
@@ -252,10 +263,11 @@ func (s *fixture) keepActive(term string, d time.Duration) {
 // fakeCommand is a command that the test controls.
 type fakeCommand struct {
 	*fixture
-	env        []string
-	endsOnTERM bool // ends on SIGTERM
-	main, gone chan struct{}
-	code       int
+	env         []string
+	endsOnTERM  bool // ends on SIGTERM
+	main, gone  chan struct{}
+	code        int
+	interrupted bool // the keeper has stopped it
 }
 
 type signal struct {
@@ -278,9 +290,18 @@ func (f *fakeCommand) Signal(sig syscall.Signal) {
 	}
 }
 
-func (f *fakeCommand) Main() <-chan struct{} { return f.main }
-func (f *fakeCommand) Gone() <-chan struct{} { return f.gone }
-func (f *fakeCommand) Code() int             { return f.code }
+func (f *fakeCommand) Main() <-chan struct{}      { return f.main }
+func (f *fakeCommand) Gone() <-chan struct{}      { return f.gone }
+func (f *fakeCommand) SetDeadline(guard.Deadline) {}
+
+func (f *fakeCommand) Kill() error {
+	f.Signal(syscall.SIGKILL)
+	return nil
+}
+
+func (f *fakeCommand) Result() (guard.Result, error) {
+	return guard.Result{Code: f.code, Interrupted: f.interrupted}, nil
+}
 
 // endMain makes the command's own process exit.
 func (f *fakeCommand) endMain(code int) {
@@ -518,7 +539,7 @@ func TestExitOnLossIgnoresTheExitCodeOfTheCommand(t *testing.T) {
 		f := s.activate("one")
 		s.reply(standby("held by shop/b"))
 		f.exit(0)
-		s.wantExit(guard.ExitLost, "lost")
+		s.wantExit(exit.Lost, "lost")
 		if !slices.Equal(s.outcomes(), []guard.Outcome{guard.Finished}) {
 			t.Errorf("outcomes %v, want Finished", s.outcomes())
 		}
@@ -611,7 +632,7 @@ func TestEachWaitLastsTheFullTime(t *testing.T) {
 		s.reply(standby("held by shop/b"))
 		f.exit(0)
 		s.reply(standby("held by shop/b"))
-		s.wantExit(guard.ExitGaveUp, "held by shop/b")
+		s.wantExit(exit.GaveUp, "held by shop/b")
 	})
 }
 
@@ -688,7 +709,7 @@ func TestCommandGetsOneSIGTERMWhenItsPodIsDeleted(t *testing.T) {
 func TestGuardEndsIfTheCommandCannotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFixture(t)
-		s.start = func(*fakeCommand) error { return &guard.ExitError{Code: 126, Text: "exec format error"} }
+		s.start = func(*fakeCommand) error { return &exit.Error{Code: 126, Text: "exec format error"} }
 		s.reply(active("one"))
 		s.wantExit(126, "exec format error")
 		if !slices.Equal(s.outcomes(), []guard.Outcome{guard.Failed}) {
@@ -722,5 +743,26 @@ func TestGuardSendsNoSIGTERMWithoutAStopBudget(t *testing.T) {
 		if n := f.count(syscall.SIGTERM); n != 0 {
 			t.Errorf("got %v, want no SIGTERM", f.signals())
 		}
+	})
+}
+
+func TestCommandDoesNotStartIfTheCandidateRefusesItsTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFixture(t)
+		s.refusedTerm = "one"
+		if s.reply(active("one")); len(s.commands()) != 0 {
+			t.Error("the guard has started a command that the candidate does not wait for")
+		}
+		s.activate("two")
+	})
+}
+
+func TestCommandThatTheKeeperHasStoppedHasNotSucceeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFixture(t, func(c *guard.Config) { c.ExitOnLoss = true })
+		f := s.activate("one")
+		f.interrupted = true
+		f.exit(0)
+		s.wantExit(exit.Lost, "lost")
 	})
 }

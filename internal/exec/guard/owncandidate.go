@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/podlease/podlease/pkg/election"
+	"github.com/podlease/podlease/pkg/redlock"
 )
 
 // OwnCandidate is the leadership of a candidate in this process. The candidate needs
@@ -26,16 +28,19 @@ func (o *OwnCandidate) Follow(ctx context.Context, report func(Reply)) error {
 	ended := make(chan error, 1)
 	go func() {
 		defer stop()
-		ended <- o.Candidate.Run(ctx)
+		ended <- o.Candidate.Run(running)
 	}()
-	o.reportAll(running, report)
+	refused := o.reportAll(running, report)
+	stop()
 	if err := <-ended; err != nil {
 		return fmt.Errorf("hold the lease: %w", err)
 	}
-	return nil
+	return refused
 }
 
-func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) {
+// reportAll returns an error if the nodes refuse a scheduled run from its start. cron shows the
+// output of a job only when the job ends, and the next run reads the credentials again.
+func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error {
 	for ctx.Err() == nil {
 		changed := o.Candidate.Changed()
 		a := Reply{Sent: o.Clock(), StopBudget: o.StopBudget}
@@ -45,9 +50,31 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) {
 		if !a.Active && o.connecting(l.Quorum.Needed) {
 			a.State, a.Reason = election.StateContending, "asking the nodes"
 		}
+		if a.RunID != "" && o.Candidate.Health().SinceQuorum < 0 {
+			if err := o.refusal(l.Quorum); err != nil {
+				return err
+			}
+		}
 		report(a)
 		waitForNext(ctx, changed, a)
 	}
+	return nil
+}
+
+// refusal returns an error if so many nodes refuse the credentials that the others are no quorum.
+func (o *OwnCandidate) refusal(quorum election.Quorum) error {
+	var refusals []error
+	for _, n := range o.Candidate.Nodes() {
+		e, ok := errors.AsType[*redlock.NodeError](n.Err)
+		if ok && (e.Kind == redlock.KindAuth || e.Kind == redlock.KindPermission) {
+			refusals = append(refusals, e)
+		}
+	}
+	if quorum.Size-len(refusals) >= quorum.Needed {
+		return nil
+	}
+	return fmt.Errorf("the command does not start: %d of %d nodes refuse this user: %w",
+		len(refusals), quorum.Size, refusals[0])
 }
 
 // connecting reports whether a quorum has not answered yet, but may still do so. A candidate that
@@ -74,6 +101,12 @@ func waitForNext(ctx context.Context, changed <-chan struct{}, last Reply) {
 	case <-timer.C:
 	case <-ctx.Done():
 	}
+}
+
+// Begin implements Leadership. The candidate needs no witness, because only the guard makes it
+// release the lease.
+func (*OwnCandidate) Begin(context.Context, string) (witness syscall.Conn, end func(), err error) {
+	return nil, func() {}, nil
 }
 
 // RecordRun implements Leadership.

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/podlease/podlease/internal/exit"
 )
 
 // recordTimeout bounds the wait until a quorum has confirmed that the run has succeeded. It is
@@ -26,5 +28,5 @@ func (g *guard) recordRun(ctx context.Context, lost bool) error {
 	if err == nil {
 		return nil
 	}
-	return &ExitError{ExitNotRecorded, "the command has succeeded, but it may run again: " + err.Error()}
+	return &exit.Error{Code: exit.NotRecorded, Text: "the command has succeeded, but it may run again: " + err.Error()}
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -44,10 +45,10 @@ func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 		"no run ID": {},
 		"failure":   {runID: "noon", code: 7, want: 7},
 		"no quorum records it": {
-			runID: "noon", notRecorded: errors.New("lost"), recorded: 1, want: guard.ExitNotRecorded,
+			runID: "noon", notRecorded: errors.New("lost"), recorded: 1, want: exit.NotRecorded,
 		},
 		"lease lost, and then SIGTERM": {
-			runID: "noon", before: []func(*fixture){lose, interrupt}, want: guard.ExitNotRecorded,
+			runID: "noon", before: []func(*fixture){lose, interrupt}, want: exit.NotRecorded,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -62,7 +63,7 @@ func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 				}
 				s.commands()[0].exit(tc.code)
 				code, err := s.result()
-				if exit, ok := errors.AsType[*guard.ExitError](err); ok {
+				if exit, ok := errors.AsType[*exit.Error](err); ok {
 					code = exit.Code
 				}
 				if code != tc.want || s.recorded != tc.recorded {

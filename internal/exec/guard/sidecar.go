@@ -3,21 +3,21 @@
 package guard
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"net/http/httptrace"
+	"net/url"
 	"strconv"
-	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/go-logr/logr"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -26,8 +26,8 @@ const (
 	requestTimeout = 500 * time.Millisecond
 	// streamRetry is the wait before the guard opens the event stream again.
 	streamRetry = time.Second
-	// streamSilence is how long an event stream may be silent. The sidecar sends a comment every 5 s.
-	streamSilence = 15 * time.Second
+	// heartbeatInterval is how often the guard shows the sidecar that it is not frozen.
+	heartbeatInterval = time.Second
 	// connectRetry is the wait before the guard connects again after the sidecar closed the
 	// connection.
 	connectRetry = 200 * time.Millisecond
@@ -42,7 +42,7 @@ type Sidecar struct {
 	Clock        func() time.Duration
 	Log          logr.Logger
 
-	id     string // see statusapi.CommandHeader
+	id     string // see sidecarclient.CommandHeader
 	client *http.Client
 }
 
@@ -50,7 +50,7 @@ type Sidecar struct {
 func NewSidecar(address, control string, clock func() time.Duration, log logr.Logger) *Sidecar {
 	return &Sidecar{
 		URL: address, Control: control, Clock: clock, Log: log, id: rand.Text(),
-		client: &http.Client{Transport: &http.Transport{}}, // this transport uses no proxy
+		client: sidecarclient.Direct(),
 	}
 }
 
@@ -67,6 +67,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	case <-tried:
 	case <-ctx.Done():
 	}
+	helpers.Go(func() { s.heartbeat(ctx) })
 	changes := make(chan Reply)
 	helpers.Go(func() { s.stream(ctx, changes) })
 	var change *Reply
@@ -86,7 +87,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 func (s *Sidecar) connect(ctx context.Context, tried func()) {
 	var last string
 	for ctx.Err() == nil {
-		err := s.keepConnected(ctx, tried)
+		err := s.controlError(s.at(s.Control).Hold(ctx, "/v1/command?heartbeat=true", requestTimeout, tried))
 		tried()
 		text := ""
 		if err != nil {
@@ -109,25 +110,18 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// keepConnected returns when the sidecar closes the connection.
-func (s *Sidecar) keepConnected(ctx context.Context, connected func()) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	slow := time.AfterFunc(requestTimeout, cancel)
-	defer slow.Stop()
-	resp, err := s.post(ctx, "/v1/command")
-	if err != nil {
-		return err
+// heartbeat runs until ctx ends. It ignores errors: connect logs them, and an older sidecar does not
+// know the endpoint.
+func (s *Sidecar) heartbeat(ctx context.Context) {
+	for sleep(ctx, heartbeatInterval); ctx.Err() == nil; sleep(ctx, heartbeatInterval) {
+		request, cancel := context.WithTimeout(ctx, requestTimeout)
+		_, _ = s.at(s.Control).Post(request, "/v1/command/alive")
+		cancel()
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return s.refusal("/v1/command", resp)
-	}
-	if slow.Stop() {
-		connected()
-	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, statusapi.MaxReply)) // ends with the connection
-	return nil
+}
+
+func (s *Sidecar) at(address string) sidecarclient.Client {
+	return sidecarclient.Client{URL: address, HTTP: s.client, Command: s.id}
 }
 
 // waitForNext waits until the next request is due. If an event of the stream ends the wait, it
@@ -148,66 +142,35 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	sent := s.Clock()
-	resp, err := s.get(ctx, "/v1/leadership")
-	if err != nil {
-		return Reply{Sent: sent, Err: err}
+	l, err := s.at(s.URL).Leadership(ctx)
+	if err == nil && l.Active && l.Term == "" {
+		err = errors.New("the leadership document names no term")
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, statusapi.MaxReply))
 	if err != nil {
-		return Reply{Sent: sent, Err: fmt.Errorf("reply of the sidecar at %s: %w", s.URL, err)}
+		return Reply{Sent: sent, Err: fmt.Errorf("no reply from the sidecar at %s: %w", s.URL, err)}
 	}
-	a, err := parseReply(body)
-	if err != nil {
-		return Reply{Sent: sent, Err: fmt.Errorf("reply of the sidecar at %s: %w", s.URL, err)}
-	}
-	a.Sent = sent
-	// Without the header the stop budget is 0, so the guard kills the command without a SIGTERM.
-	a.StopBudget, _ = time.ParseDuration(resp.Header.Get(statusapi.StopBudgetHeader))
+	a := replyOf(l.Document)
+	a.Sent, a.StopBudget = sent, l.StopBudget // without a stop budget, the command gets no SIGTERM
 	return a
 }
 
-func (s *Sidecar) send(ctx context.Context, method, address string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, address, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set(statusapi.CommandHeader, s.id)
-	resp, err := s.client.Do(req)
-	return resp, statusapi.WithoutURL(err)
-}
-
-func (s *Sidecar) get(ctx context.Context, path string) (*http.Response, error) {
-	resp, err := s.send(ctx, http.MethodGet, s.URL+path)
-	if err != nil {
-		return nil, fmt.Errorf("no reply from the sidecar at %s: %w", s.URL, err)
-	}
-	if resp.StatusCode != http.StatusOK {
-		_ = resp.Body.Close()
-		return nil, fmt.Errorf("the sidecar at %s answered %s", s.URL, resp.Status)
-	}
-	return resp, nil
-}
-
-func parseReply(body []byte) (Reply, error) {
-	var d statusapi.Document
-	if err := json.Unmarshal(body, &d); err != nil {
-		return Reply{}, err
-	}
-	if d.Lock == "" || (d.Active && d.Term == "") {
-		return Reply{}, fmt.Errorf("%.80q is not a leadership document", body)
-	}
+func replyOf(d sidecarclient.Document) Reply {
 	return Reply{
 		Active: d.Active, ValidFor: time.Duration(d.ValidForMs) * time.Millisecond,
 		Term: d.Term, FencingToken: d.FencingToken, RunID: d.RunID, State: election.State(d.State), Reason: d.Reason,
-	}, nil
+	}
 }
 
 // stream sends each event of the sidecar to changes until ctx ends. Without a stream, the guard
 // notices changes only with its next request.
 func (s *Sidecar) stream(ctx context.Context, changes chan<- Reply) {
 	for ctx.Err() == nil {
-		err := s.readStream(ctx, changes)
+		err := s.at(s.URL).Watch(ctx, func(d sidecarclient.Document) {
+			select {
+			case changes <- replyOf(d):
+			case <-ctx.Done():
+			}
+		})
 		if err != nil && ctx.Err() == nil {
 			s.Log.V(1).Info("event stream ended: podlease exec opens it again", "reason", err.Error())
 		}
@@ -215,54 +178,36 @@ func (s *Sidecar) stream(ctx context.Context, changes chan<- Reply) {
 	}
 }
 
-func (s *Sidecar) readStream(ctx context.Context, changes chan<- Reply) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	silence := time.AfterFunc(streamSilence, cancel)
-	defer silence.Stop()
-	resp, err := s.get(ctx, "/v1/leadership?watch=true")
-	if err != nil {
-		return err
+// Begin implements Leadership. The witness is the connection of an open request, during which the
+// sidecar does not release the lease. Beside an older sidecar, or without the control address, there
+// is none, and only the stop budget protects a hand-over.
+func (s *Sidecar) Begin(ctx context.Context, term string) (witness syscall.Conn, end func(), err error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var conn syscall.Conn
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(got httptrace.GotConnInfo) { conn, _ = got.Conn.(syscall.Conn) },
+	})
+	accepted, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		path := "/v1/command/running?term=" + url.QueryEscape(term)
+		ended <- s.at(s.Control).Hold(ctx, path, requestTimeout, func() { close(accepted) })
+	}()
+	select {
+	case <-accepted:
+		return conn, func() { cancel(); <-ended }, nil
+	case err = <-ended:
 	}
-	defer resp.Body.Close()
-	lines := bufio.NewScanner(resp.Body)
-	lines.Buffer(nil, statusapi.MaxReply)
-	for lines.Scan() {
-		silence.Reset(streamSilence)
-		data, ok := strings.CutPrefix(lines.Text(), "data: ")
-		if !ok {
-			continue
-		}
-		a, err := parseReply([]byte(data))
-		if err != nil {
-			return err
-		}
-		select {
-		case changes <- a:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	cancel()
+	if sidecarclient.Refused(err) || errors.Is(err, context.DeadlineExceeded) {
+		return nil, nil, s.controlError(err)
 	}
-	return lines.Err()
+	return nil, func() {}, nil
 }
 
 // RecordRun implements Leadership.
 func (s *Sidecar) RecordRun(ctx context.Context) error {
-	const path = "/v1/command/succeeded"
-	resp, err := s.post(ctx, path)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusAccepted {
-		return nil
-	}
-	var problem struct{ Error string }
-	_ = json.NewDecoder(io.LimitReader(resp.Body, statusapi.MaxReply)).Decode(&problem)
-	if problem.Error == "" {
-		return s.refusal(path, resp)
-	}
-	return fmt.Errorf("the sidecar answered: %s", problem.Error)
+	_, err := s.at(s.Control).Post(ctx, "/v1/command/succeeded")
+	return s.controlError(err)
 }
 
 // Ended implements Leadership.
@@ -271,30 +216,21 @@ func (s *Sidecar) Ended(ctx context.Context, outcome Outcome) error {
 	if outcome != Interrupted {
 		path = "/v1/command/ended?failed=" + strconv.FormatBool(outcome == Failed)
 	}
-	resp, err := s.post(ctx, path)
-	if err != nil {
-		return err
+	_, err := s.at(s.Control).Post(ctx, path)
+	if sidecarclient.Refused(err) {
+		return nil // no hand-over waits for the command
 	}
-	defer resp.Body.Close()
-	// The sidecar replies with 409 if no hand-over waits for the command. That is no error.
-	if resp.StatusCode != http.StatusAccepted && resp.StatusCode != http.StatusConflict {
-		return s.refusal(path, resp)
-	}
-	return nil
+	return s.controlError(err)
 }
 
-func (s *Sidecar) post(ctx context.Context, path string) (*http.Response, error) {
-	resp, err := s.send(ctx, http.MethodPost, s.Control+path)
-	if err != nil {
-		return nil, fmt.Errorf("no reply from the sidecar's control address %s: %w: %s", s.Control, err, controlAdvice)
+// controlError names the address and its flag, unless the sidecar has explained the error.
+func (s *Sidecar) controlError(err error) error {
+	if err == nil {
+		return nil
 	}
-	return resp, nil
-}
-
-const controlAdvice = "if the address is wrong, set --sidecar-control"
-
-func (s *Sidecar) refusal(path string, resp *http.Response) error {
-	return fmt.Errorf(
-		"the sidecar's control address %s answered %s to %s: %s", s.Control, resp.Status, path, controlAdvice,
-	)
+	if e, ok := errors.AsType[*sidecarclient.StatusError](err); ok && e.Reason != "" && e.Code != http.StatusNotFound {
+		return fmt.Errorf("the sidecar answered: %s", e.Reason)
+	}
+	return fmt.Errorf("the sidecar's control address %s: %w: if the address is wrong, set --sidecar-control",
+		s.Control, err)
 }

@@ -4,6 +4,7 @@ package guard_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -49,11 +50,13 @@ func (f *fakeSidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case <-f.hangUp:
 		}
 		f.connections <- false
+	case r.URL.Path == "/v1/command/alive": // like an older sidecar
+		http.NotFound(w, r)
 	case r.Method == http.MethodPost:
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.controlRequests = append(f.controlRequests, r.URL.RequestURI())
-		w.WriteHeader(f.controlStatus)
+		replies(f.controlStatus, standbyDocument)(w)
 	case r.URL.Query().Has("watch"):
 		f.stream(w)
 	default:
@@ -228,6 +231,20 @@ func TestErrorAtTheControlAddressNamesTheFlag(t *testing.T) {
 	wantErr("another program", "404")
 	closed := httptest.NewServer(f)
 	closed.Close()
-	s.Control = closed.URL
+	s = guard.NewSidecar(s.URL, closed.URL, boottime.Now, logr.Discard())
 	wantErr("no program", "refused")
+}
+
+func TestCommandMayStartUnlessTheSidecarRefusesItsTerm(t *testing.T) {
+	for status, starts := range map[int]bool{http.StatusNotFound: true, http.StatusConflict: false} {
+		f, s, _ := startFollowing(t)
+		f.controlStatus = status
+		_, _, err := s.Begin(t.Context(), "one")
+		for errors.Is(err, context.DeadlineExceeded) { // on a busy machine, the guard asks again too
+			_, _, err = s.Begin(t.Context(), "one")
+		}
+		if (err == nil) != starts {
+			t.Errorf("status %d: %v, want a start: %v", status, err, starts)
+		}
+	}
 }

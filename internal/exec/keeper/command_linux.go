@@ -1,0 +1,137 @@
+package keeper
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/go-logr/logr"
+	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/exec/guard"
+)
+
+// checkInterval is how often the guard checks the keeper and the command without a cause.
+const checkInterval = time.Second
+
+// Command starts a command under a keeper. A program can have only one Command, because it reaps
+// all children, like an init process, and handles the signals of job control.
+type Command struct {
+	path      string
+	argv, env []string
+	log       logr.Logger
+
+	mu      sync.Mutex // also guards each tree; held during a start, so that no child is reaped too early
+	job     *job
+	current *tree // nil while no command runs
+}
+
+// NewCommand finds the program. If it cannot, the error is an *exit.Error with a shell's exit code.
+// log must not block.
+func NewCommand(argv, env []string, log logr.Logger) (*Command, error) {
+	path, err := findProgram(argv[0])
+	if err != nil {
+		return nil, err
+	}
+	children, err := adoptOrphans()
+	if err != nil {
+		return nil, err
+	}
+	env = without(env, "PODLEASE_TERM", "PODLEASE_FENCING_TOKEN", "PODLEASE_RUN")
+	c := &Command{path: path, argv: argv, env: env, log: log, job: newJob()}
+	go c.watch(children)
+	return c, nil
+}
+
+// without removes variables that an outer podlease exec has set.
+func without(env []string, names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(env), func(e string) bool {
+		name, _, _ := strings.Cut(e, "=")
+		return slices.Contains(names, name)
+	})
+}
+
+// Start implements guard.Command. It does not wait for the keeper, which may be frozen.
+func (c *Command) Start(l guard.Launch) (guard.ProcessTree, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := &tree{
+		command: c, deadline: l.Deadline, foreign: map[int]bool{}, wantsTerminal: interactive(),
+		main: make(chan struct{}), gone: make(chan struct{}), marker: newMarker(),
+	}
+	for _, pid := range descendants(os.Getpid(), nil) {
+		t.foreign[pid] = true
+	}
+	if err := c.startKeeper(t, l); err != nil {
+		t.marker.remove()
+		_ = t.keeper.socket.Close()
+		return nil, fmt.Errorf("start the process %s: %w", processName, err)
+	}
+	c.current = t
+	go t.follow()
+	return t, nil
+}
+
+func (c *Command) startKeeper(t *tree, l guard.Launch) error {
+	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(ends[1])
+	syscall.CloseOnExec(ends[0])
+	t.keeper.socket = os.NewFile(uintptr(ends[0]), "keeper")
+	t.order(noAction) // the keeper starts the command when it has a deadline
+	witness := noFile
+	if l.Witness != nil {
+		if witness, err = inheritable(l.Witness); err != nil { // the sidecar has just closed it
+			return fmt.Errorf("%w: %w", guard.ErrTooLate, err)
+		}
+		defer unix.Close(witness)
+	}
+	t.keeperPID, err = launch{
+		link: ends[1], witness: witness, foreground: t.wantsTerminal,
+		path: c.path, argv: c.argv, env: slices.Concat(c.env, l.Env),
+	}.start()
+	return err
+}
+
+// watch runs as long as the program. The first process of a container also gets children that it
+// did not start.
+func (c *Command) watch(children <-chan os.Signal) {
+	tick := time.NewTicker(checkInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-children:
+			c.locked(func() { reap(c.childChanged) })
+		case sig := <-c.job.signals:
+			c.locked(func() { c.job.guardSignalled(c.current, sig) })
+		case <-tick.C:
+			c.locked(c.check)
+		}
+	}
+}
+
+func (c *Command) locked(do func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	do()
+}
+
+func (c *Command) childChanged(pid int, state syscall.WaitStatus) {
+	if c.current != nil {
+		c.current.childChanged(pid, state)
+	}
+}
+
+func (c *Command) check() {
+	reap(c.childChanged)
+	if c.current != nil {
+		c.current.check()
+		c.job.check(c.current)
+	}
+}

@@ -1,0 +1,132 @@
+package keeper
+
+import (
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// job makes the guard's process group and the command's look like one job to a shell. They stop and
+// continue together, and the group that uses the terminal gets it. The guard's group may have other
+// programs of a pipeline, such as a pager.
+//
+// A stopped guard extends no deadline, so the keeper ends a job that stays stopped for too long.
+type job struct {
+	terminal  terminal
+	signals   chan os.Signal // the signals that would stop the guard
+	stoppable bool           // false if the caller ignores SIGTSTP, as a shell does inside $(…)
+}
+
+func newJob() *job {
+	j := &job{terminal: openTerminal(), signals: make(chan os.Signal, 1), stoppable: !ignored(syscall.SIGTSTP)}
+	signal.Notify(j.signals, syscall.SIGTTIN, syscall.SIGTTOU)
+	if j.stoppable {
+		signal.Notify(j.signals, syscall.SIGTSTP)
+	}
+	return j
+}
+
+// interactive reports whether the command gets the terminal before it asks for it. In a pipeline,
+// another program may need the terminal.
+func interactive() bool {
+	return standardInput.foreground() == syscall.Getpgrp() && !isPipe(os.Stdout) && !isPipe(os.Stderr)
+}
+
+func isPipe(file *os.File) bool {
+	info, err := file.Stat()
+	return err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
+}
+
+// asksForTerminal reports whether a signal means that a group has used the terminal without being
+// in the foreground.
+func asksForTerminal(sig syscall.Signal) bool {
+	return sig == syscall.SIGTTIN || sig == syscall.SIGTTOU
+}
+
+func (j *job) guardHasTerminal() bool { return j.terminal.foreground() == syscall.Getpgrp() }
+
+func (j *job) commandHasTerminal(t *tree) bool {
+	return t != nil && t.group() != 0 && j.terminal.foreground() == t.group()
+}
+
+// guardSignalled handles a signal that would stop the guard. t is nil while no command runs.
+func (j *job) guardSignalled(t *tree, received os.Signal) {
+	sig, _ := received.(syscall.Signal)
+	switch {
+	case asksForTerminal(sig) && j.commandHasTerminal(t):
+		t.wantsTerminal = false
+		j.terminal.giveTo(syscall.Getpgrp())
+		_ = syscall.Kill(ownGroup, syscall.SIGCONT)
+	case asksForTerminal(sig) && j.guardHasTerminal():
+		_ = syscall.Kill(ownGroup, syscall.SIGCONT)
+	case t == nil:
+		j.stop(os.Getpid(), sig)
+	default:
+		j.suspend(t, os.Getpid(), sig)
+		j.resume(t)
+	}
+}
+
+// commandStopped handles a signal that has stopped the command's own process. If the terminal has
+// sent it, the rest of the job must stop too, or the shell never shows its prompt.
+func (j *job) commandStopped(t *tree, sig syscall.Signal) {
+	switch {
+	case asksForTerminal(sig):
+		t.wantsTerminal = true
+		if !j.guardHasTerminal() && !j.commandHasTerminal(t) {
+			j.suspend(t, ownGroup, sig)
+		}
+		if j.guardHasTerminal() || j.commandHasTerminal(t) { // otherwise it stops again at once: see check
+			j.resume(t)
+		}
+	case j.commandHasTerminal(t):
+		j.suspend(t, ownGroup, syscall.SIGTSTP)
+		j.resume(t)
+	}
+}
+
+// check lets a command try again that waits for the terminal. The keeper cannot report that if only
+// a child of the command has stopped, for example under timeout(1).
+func (j *job) check(t *tree) {
+	childStopped := func(pid int) bool {
+		return pid != t.group() && groupOf(pid) == t.group() && strings.HasPrefix(statusField(pid, "State"), "T")
+	}
+	if t.suspended || j.guardHasTerminal() && slices.ContainsFunc(t.processes(), childStopped) {
+		t.wantsTerminal = true
+		j.resume(t)
+	}
+}
+
+// suspend stops the command and then the guard. It returns when the guard continues.
+func (j *job) suspend(t *tree, target int, sig syscall.Signal) {
+	t.suspended = true
+	t.order(suspendJob)
+	j.stop(target, sig)
+}
+
+func (j *job) stop(target int, sig syscall.Signal) {
+	if j.stoppable {
+		stopWith(target, sig)
+	}
+	select {
+	case <-j.signals: // from before the stop
+	default:
+	}
+}
+
+func (j *job) resume(t *tree) {
+	if t.wantsTerminal && t.group() != 0 && j.guardHasTerminal() {
+		j.terminal.giveTo(t.group())
+	}
+	t.suspended = false
+	t.order(resumeJob)
+}
+
+// commandGone takes the terminal back if a group of the command had it.
+func (j *job) commandGone(t *tree) {
+	if group := j.terminal.foreground(); t.wantsTerminal && group > 0 && !groupExists(group) {
+		j.terminal.giveTo(syscall.Getpgrp())
+	}
+}

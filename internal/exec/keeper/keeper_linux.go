@@ -1,0 +1,225 @@
+package keeper
+
+import (
+	"errors"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/boottime"
+	"github.com/podlease/podlease/internal/exec/guard"
+)
+
+// Main returns at once unless a Command has started this process as its keeper. Each program that
+// uses a Command must call Main first.
+func Main() {
+	l, ok := inheritedLaunch()
+	if !ok {
+		return
+	}
+	runtime.LockOSThread() // the command gets its Pdeathsig when this thread exits (golang/go#27505)
+	// systemd signals all processes of a service. The command would inherit signal.Ignore.
+	signal.Notify(make(chan os.Signal, 1), ForwardedSignals()...)
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
+	syscall.CloseOnExec(l.link)
+	syscall.CloseOnExec(l.witness)
+	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}}
+	if errno, failed := errors.AsType[syscall.Errno](k.run(l)); failed {
+		k.status.Errno = uint32(errno)
+	}
+	k.status.Gone = true
+	k.guard.send(k.status)
+	_ = unix.Shutdown(l.witness, unix.SHUT_WR) // ends the connection even if a frozen guard has a copy
+	syscall.Exit(0)
+}
+
+// ForwardedSignals returns the signals that the guard passes to the command. A signal that the
+// caller ignores, as nohup does, stays ignored.
+func ForwardedSignals() []os.Signal {
+	var out []os.Signal
+	for _, s := range []syscall.Signal{
+		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM,
+		syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGWINCH,
+	} {
+		if !signal.Ignored(s) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// keeper is the state of the process lease-keeper.
+type keeper struct {
+	guard    link[order, status]
+	alarm    guard.Alarm
+	deadline guard.Deadline
+	status   status
+
+	expired   bool // the time to stop has passed, so no order extends the deadline
+	sentTERM  bool
+	skipTERM  bool // the keeper has sent the SIGTERM that the guard is about to order
+	suspended bool
+}
+
+// run starts the command, and returns when all its processes have exited.
+func (k *keeper) run(l launch) (err error) {
+	if k.alarm, err = guard.NewBootAlarm(); err != nil {
+		return err
+	}
+	children, err := adoptOrphans()
+	if err != nil {
+		return err
+	}
+	orders := k.orders()
+	k.deadline = (<-orders).Deadline
+	if k.status.TooLate = boottime.Now() >= k.deadline.Stop; k.status.TooLate {
+		return nil
+	}
+	if err := k.start(l); err != nil {
+		return err
+	}
+	var next order
+	for reported := (status{}); reap(k.childChanged); reported = k.status {
+		k.enforce()
+		k.carryOut(next)
+		if next != (order{}) || k.status != reported {
+			k.guard.send(k.status)
+		}
+		next = order{}
+		select {
+		case next = <-orders:
+			k.moveDeadline(next.Deadline)
+		case <-children:
+		case <-k.alarm.Rings():
+		}
+	}
+	return nil
+}
+
+// orders returns the orders of the guard. When the guard dies, the last order has a deadline in
+// the past.
+func (k *keeper) orders() <-chan order {
+	orders := make(chan order)
+	go func() {
+		for o := range k.guard.messages {
+			orders <- o
+		}
+		orders <- order{}
+	}()
+	return orders
+}
+
+func (k *keeper) start(l launch) error {
+	guardGroup, _ := unix.Getpgid(os.Getppid())
+	pid, err := syscall.ForkExec(l.path, l.argv, &syscall.ProcAttr{
+		Env: l.env, Files: []uintptr{0, 1, 2},
+		Sys: &syscall.SysProcAttr{
+			Setpgid: true, Pdeathsig: syscall.SIGKILL,
+			Foreground: l.foreground && standardInput.foreground() == guardGroup,
+		},
+	})
+	k.status.PID = int32(pid)
+	return err
+}
+
+func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
+	switch {
+	case pid != int(k.status.PID) || k.status.Exited:
+	case !state.Stopped():
+		k.status.Exited, k.status.Code = true, exitCode(state)
+	case !k.suspended:
+		k.status.Stops++
+		k.status.StopSignal = int32(state.StopSignal())
+	}
+}
+
+func (k *keeper) moveDeadline(to guard.Deadline) {
+	if k.expired {
+		to = guard.Deadline{Stop: k.deadline.Stop, Kill: min(k.deadline.Kill, to.Kill)}
+	}
+	k.deadline = to
+}
+
+// enforce sends the signals that are due, and sets the alarm.
+func (k *keeper) enforce() {
+	now, due := boottime.Now(), min(k.deadline.Stop, k.deadline.Kill)
+	if now < due {
+		k.alarm.Set(due)
+		return
+	}
+	first := !k.expired
+	if first {
+		k.expired, k.status.Interrupted = true, !k.status.Exited
+	}
+	if now >= k.deadline.Kill {
+		k.signal(syscall.SIGKILL)
+		k.alarm.Set(now + guard.KillInterval)
+		return
+	}
+	if first {
+		k.askToExit()
+	}
+	k.alarm.Set(k.deadline.Kill)
+}
+
+// askToExit sends no second SIGTERM, because some programs then exit without cleaning up.
+func (k *keeper) askToExit() {
+	if !k.sentTERM {
+		k.signal(syscall.SIGTERM)
+		k.skipTERM = true
+	}
+	k.signal(syscall.SIGCONT) // a stopped process cannot handle SIGTERM
+}
+
+func (k *keeper) carryOut(o order) {
+	switch o.Action {
+	case sendSignal:
+		k.signal(syscall.Signal(o.Signal))
+	case suspendJob:
+		k.suspended = true
+		k.send(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
+	case resumeJob:
+		k.suspended = false
+		k.signal(syscall.SIGCONT)
+	case noAction:
+	}
+}
+
+// signal sends the signals that end the command to all its processes. Other signals go to the
+// command's group, like those of a terminal.
+func (k *keeper) signal(sig syscall.Signal) {
+	switch {
+	case sig == syscall.SIGTERM && k.skipTERM:
+		k.skipTERM = false
+	case sig == syscall.SIGTERM, sig == syscall.SIGKILL, sig == syscall.SIGCONT, k.status.Exited:
+		k.sentTERM = k.sentTERM || sig == syscall.SIGTERM
+		k.send(sig, sig)
+	default:
+		_ = syscall.Kill(-int(k.status.PID), sig)
+	}
+}
+
+// send sends one signal to each process. It lists them first, so that a process that a handler
+// starts to clean up gets none.
+func (k *keeper) send(toGroup, toOthers syscall.Signal) {
+	group := int(k.status.PID)
+	// The kernel may give the number of an empty group to another process.
+	inUse := !k.status.Exited || !procUsable()
+	var others []int
+	for _, pid := range descendants(os.Getpid(), nil) {
+		if groupOf(pid) == group {
+			inUse = true
+			continue
+		}
+		others = append(others, pid)
+	}
+	if inUse {
+		_ = syscall.Kill(-group, toGroup)
+	}
+	for _, pid := range others {
+		_ = syscall.Kill(pid, toOthers)
+	}
+}

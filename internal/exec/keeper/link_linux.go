@@ -1,0 +1,68 @@
+package keeper
+
+import (
+	"encoding/binary"
+	"errors"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/exec/guard"
+)
+
+// action is what an order asks of the keeper, besides its deadline.
+type action uint8
+
+const (
+	noAction action = iota
+	sendSignal
+	suspendJob // stop all processes, as Ctrl-Z does
+	resumeJob
+)
+
+// order is a message from the guard. The keeper answers each order with its status.
+type order struct {
+	Deadline guard.Deadline
+	Action   action
+	Signal   int32
+}
+
+// status is a message from the keeper. It replaces the one before, so a lost one does no harm.
+type status struct {
+	PID         int32  // of the command's own process, and of its group; 0 before the start
+	Errno       uint32 // why the command did not start
+	TooLate     bool   // the deadline passed before the start
+	Interrupted bool   // the deadline passed while the command's own process ran
+	Exited      bool   // the command's own process has exited with Code
+	Code        int32
+	Stops       uint32 // how often a signal has stopped that process; the last one was StopSignal
+	StopSignal  int32
+	Gone        bool // all processes have exited
+}
+
+// link is one end of the socket between the guard and the keeper. Both are the same program, so the
+// messages need no version.
+type link[In, Out order | status] struct{ socket *os.File }
+
+// send never blocks. It drops the message if the other process is dead or has long been frozen.
+func (l link[In, Out]) send(message Out) {
+	packet, _ := binary.Append(nil, binary.NativeEndian, message) // fails only without a fixed size
+	if raw, err := l.socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.Send(int(fd), packet, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL) })
+	}
+}
+
+// messages yields each message until one of the processes closes the socket.
+func (l link[In, Out]) messages(yield func(In) bool) {
+	for {
+		var message In
+		err := binary.Read(l.socket, binary.NativeEndian, &message)
+		if errors.Is(err, syscall.ECONNRESET) {
+			continue // the other process left messages unread; its own last ones follow this error
+		}
+		if err != nil || !yield(message) {
+			return
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package keeper
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exit"
+)
+
+// maxUnanswered is how many checks in a row the keeper may miss. The guard counts checks and not
+// time, so that its own freeze does not count.
+const maxUnanswered = 5
+
+// tree is the guard's view of one run of the command. It implements guard.ProcessTree. Its
+// unexported methods, except follow and killOrphans, need the mutex of the Command.
+type tree struct {
+	command    *Command
+	marker     marker
+	main, gone chan struct{}
+
+	keeper     link[status, order]
+	keeperPID  int // 0 after the guard has reaped the keeper
+	unanswered int
+	deadline   guard.Deadline
+	status     status
+	// foreign has the guard's descendants from before the start, such as the tee of a shell script.
+	foreign map[int]bool
+	warned  bool // the log says that the guard may not signal the command
+
+	wantsTerminal bool // the command gets the terminal whenever the job is in the foreground
+	suspended     bool
+}
+
+// Main implements guard.ProcessTree.
+func (t *tree) Main() <-chan struct{} { return t.main }
+
+// Gone implements guard.ProcessTree.
+func (t *tree) Gone() <-chan struct{} { return t.gone }
+
+// Result implements guard.ProcessTree.
+func (t *tree) Result() (guard.Result, error) {
+	switch {
+	case t.status.TooLate:
+		return guard.Result{}, guard.ErrTooLate
+	case t.status.Errno != 0:
+		return guard.Result{}, startError(t.command.path, syscall.Errno(t.status.Errno))
+	case !t.status.Exited:
+		return guard.Result{Code: exit.Signalled + int(syscall.SIGKILL), Interrupted: t.status.Interrupted}, nil
+	}
+	return guard.Result{Code: int(t.status.Code), Interrupted: t.status.Interrupted}, nil
+}
+
+// SetDeadline implements guard.ProcessTree.
+func (t *tree) SetDeadline(d guard.Deadline) {
+	t.command.locked(func() {
+		if d != t.deadline {
+			t.deadline = d
+			t.order(noAction)
+		}
+	})
+}
+
+// Signal implements guard.ProcessTree.
+func (t *tree) Signal(sig syscall.Signal) {
+	t.command.locked(func() { t.keeper.send(order{Deadline: t.deadline, Action: sendSignal, Signal: int32(sig)}) })
+}
+
+// Kill implements guard.ProcessTree. It does not rely on the keeper.
+func (t *tree) Kill() (err error) {
+	t.Signal(syscall.SIGKILL)
+	t.command.locked(func() {
+		if t.status.PID == 0 { // a late keeper must not start the command
+			t.killKeeper()
+		}
+		err = signalEach(t.processes(), syscall.SIGKILL)
+	})
+	return err
+}
+
+func (t *tree) order(a action) { t.keeper.send(order{Deadline: t.deadline, Action: a}) }
+
+func (t *tree) group() int { return int(t.status.PID) }
+
+// processes returns the processes of the command while the keeper lives.
+func (t *tree) processes() []int {
+	if t.status.Gone || t.keeperPID == 0 {
+		return nil
+	}
+	return descendants(t.keeperPID, nil)
+}
+
+// signalEach returns an error if the guard may not signal one of the processes.
+func signalEach(pids []int, sig syscall.Signal) (refused error) {
+	for _, pid := range pids {
+		if err := syscall.Kill(pid, sig); errors.Is(err, syscall.EPERM) && refused == nil {
+			refused = fmt.Errorf("process %d (%q) belongs to another user: "+
+				"run podlease exec as that user, or give it the capability CAP_KILL", pid, statusField(pid, "Name"))
+		}
+	}
+	return refused
+}
+
+// follow reads the keeper's messages until all processes have exited.
+func (t *tree) follow() {
+	defer t.command.locked(t.finish)
+	for s := range t.keeper.messages {
+		t.command.locked(func() { t.update(s) })
+		if s.Gone {
+			return
+		}
+	}
+	t.command.log.Error(nil, "the process "+processName+" has died or hangs: killing the command's processes")
+	t.killOrphans()
+}
+
+func (t *tree) update(s status) {
+	before := t.status
+	t.status, t.unanswered = s, 0
+	select {
+	case <-t.main:
+	default:
+		if s.Exited {
+			close(t.main)
+		}
+	}
+	if s.Stops != before.Stops && !s.Exited {
+		t.command.job.commandStopped(t, syscall.Signal(s.StopSignal))
+	}
+}
+
+func (t *tree) finish() {
+	t.status.Gone, t.command.current = true, nil
+	_ = t.keeper.socket.Close()
+	t.marker.remove()
+	t.command.job.commandGone(t)
+	close(t.gone)
+}
+
+func (t *tree) childChanged(pid int, state syscall.WaitStatus) {
+	switch {
+	case state.Stopped() && pid == t.keeperPID:
+		_ = syscall.Kill(pid, syscall.SIGCONT)
+	case state.Stopped():
+	case pid == t.keeperPID:
+		t.keeperPID = 0
+	case pid == t.group() && !t.status.Exited: // the guard has adopted it
+		t.status.Exited, t.status.Code = true, exitCode(state)
+	default:
+		delete(t.foreign, pid)
+	}
+}
+
+// check kills a keeper that SIGCONT does not wake, for example under a debugger. It also warns of a
+// command that the guard may not stop, while the user has time to correct that.
+func (t *tree) check() {
+	if t.unanswered++; t.unanswered > maxUnanswered {
+		t.killKeeper()
+	}
+	t.order(noAction)
+	if t.status.PID != 0 && !t.status.Exited {
+		t.warn(signalEach([]int{t.group()}, 0))
+	}
+}
+
+func (t *tree) warn(refused error) {
+	if refused != nil && !t.warned {
+		t.warned = true
+		t.command.log.Error(refused, "podlease exec may not signal the command, so it cannot stop it when the term ends")
+	}
+}
+
+func (t *tree) killKeeper() {
+	if t.keeperPID != 0 && !t.status.Gone {
+		_ = syscall.Kill(t.keeperPID, syscall.SIGKILL)
+	}
+}
+
+// killOrphans kills the processes of a dead keeper until none is left. One search can miss a
+// process while the kernel moves it to the guard, so two in a row must find none.
+func (t *tree) killOrphans() {
+	for empty := 0; empty < 2; time.Sleep(guard.KillInterval) {
+		empty++
+		t.command.locked(func() {
+			if orphans := t.orphans(); len(orphans) > 0 {
+				empty = 0
+				t.warn(signalEach(orphans, syscall.SIGKILL))
+			}
+		})
+	}
+}
+
+// orphans returns the targets of kill(2) for the processes that the keeper has left to the guard.
+func (t *tree) orphans() []int {
+	if !procUsable() && t.group() != 0 && groupExists(t.group()) {
+		return []int{-t.group()}
+	}
+	return slices.DeleteFunc(descendants(os.Getpid(), t.foreign), func(pid int) bool {
+		return pid == t.keeperPID || groupOf(pid) == syscall.Getpgrp()
+	})
+}
+
+func groupExists(group int) bool { return !errors.Is(syscall.Kill(-group, 0), syscall.ESRCH) }

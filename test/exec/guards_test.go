@@ -1,0 +1,175 @@
+package exec_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"runtime"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/exectest"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+// givesUpRoot ignores SIGTERM. The change of its user clears its Pdeathsig.
+const givesUpRoot = lockFiles + `trap "" TERM
+exec setpriv --reuid=65534 sh -c 'echo ready; exec sleep 600' >>"$LOG"`
+
+func needRoot() {
+	if os.Geteuid() != 0 {
+		Skip("only root can start a command that changes its user")
+	}
+}
+
+func stepDown(ctx context.Context, s *sidecartest.Sidecar) {
+	GinkgoHelper()
+	response, err := s.Post(ctx, "/v1/step-down?for=1m")
+	Expect(err).NotTo(HaveOccurred())
+	Expect(response.Status).To(Equal(http.StatusAccepted), response.Body)
+}
+
+func reasonOf(ctx context.Context, s *sidecartest.Sidecar) func() string {
+	return func() string { doc, _ := s.Leadership(ctx); return doc.Reason }
+}
+
+func (c *command) keeper() int {
+	GinkgoHelper()
+	pid := exectest.KeeperOf(c.PID())
+	Expect(pid).NotTo(BeZero(), "podlease exec has no keeper")
+	return pid
+}
+
+// debug stops a process until the spec ends, so that SIGCONT cannot continue it.
+func debug(pid int) {
+	GinkgoHelper()
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	Expect(err).NotTo(HaveOccurred())
+	attached, done := make(chan error, len(threads)), make(chan struct{})
+	DeferCleanup(func() { close(done) })
+	go func() {
+		runtime.LockOSThread() // the end of this thread detaches
+		for _, thread := range threads {
+			id, _ := strconv.Atoi(thread.Name())
+			_ = unix.PtraceSeize(id)
+			attached <- unix.PtraceInterrupt(id)
+		}
+		<-done
+	}()
+	for range threads {
+		Expect(<-attached).To(Succeed())
+	}
+}
+
+var _ = Describe("A command ends before its successor starts", func() {
+	DescribeTable("with its own lease", func(ctx SpecContext, script string, sig syscall.Signal) {
+		if script == givesUpRoot {
+			needRoot()
+		}
+		dir, redis := newLockDir(), nodes(1)
+		old := dir.startIn([]string{"setsid"}, "old", script, contend("old", redis)...)
+		old.expectReady(ctx)
+		Expect(syscall.Kill(-old.PID(), sig)).To(Succeed()) // to the whole job, as from a shell
+		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
+	},
+		Entry("when podlease exec is killed, and the command has children", ignoresSIGTERM, syscall.SIGKILL),
+		Entry("when podlease exec is killed, and the command has given up root", givesUpRoot, syscall.SIGKILL),
+		Entry("when podlease exec is frozen", ignoresSIGTERM, syscall.SIGSTOP),
+	)
+
+	DescribeTable("in a step-down", func(ctx SpecContext, fault func(old *command) error) {
+		p := startTwoPods(ctx)
+		Expect(fault(p.old)).To(Succeed())
+		stepDown(ctx, p.first)
+		p.expectHandOver(ctx)
+	},
+		Entry("beside a killed podlease exec", func(c *command) error { return c.Signal(syscall.SIGKILL) }),
+		Entry("beside a frozen podlease exec", (*command).Freeze),
+		Entry("beside a frozen keeper", func(c *command) error { return syscall.Kill(c.keeper(), syscall.SIGSTOP) }),
+	)
+
+	It("when a debugger holds the keeper, and the sidecar is killed", func(ctx SpecContext) {
+		p := startTwoPods(ctx)
+		debug(p.old.keeper())
+		p.first.Crash()
+		p.expectHandOver(ctx)
+		Eventually(p.old.Output).WithContext(ctx).Should(ContainSubstring("command exited"))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("when the keeper is killed", func(ctx SpecContext) {
+		p := startTwoPods(ctx)
+		Expect(syscall.Kill(p.old.keeper(), syscall.SIGKILL)).To(Succeed())
+		p.expectHandOver(ctx)
+		p.old.expectExitCode(ctx, 137)
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("when both guards get no CPU for longer than the lease in a step-down", func(ctx SpecContext) {
+		p := startTwoPods(ctx)
+		Expect(p.old.Freeze()).To(Succeed())
+		Expect(syscall.Kill(p.old.keeper(), syscall.SIGSTOP)).To(Succeed())
+		stepDown(ctx, p.first)
+		Consistently(p.next.readLog).WithContext(ctx).WithTimeout(stopBudget + ttl).Should(BeEmpty())
+		Expect(p.old.Thaw()).To(Succeed())
+		p.expectHandOver(ctx)
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("when podlease exec is frozen as a container's first process", func(ctx SpecContext) {
+		dir, redis := newLockDir(), nodes(1)
+		container := unshare(ctx, "--pid", "--fork", "--kill-child", "--mount-proc")
+		old := dir.startIn(append([]string{"setsid"}, container...), "old", ignoresSIGTERM,
+			follow(sidecar("first", redis, "--require-command"))...)
+		old.expectReady(ctx)
+		Expect(syscall.Kill(-old.PID(), syscall.SIGSTOP)).To(Succeed())
+		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("when podlease exec may not kill it, which the log says", func(ctx SpecContext) {
+		needRoot()
+		dir, redis := newLockDir(), nodes(1)
+		first := sidecar("first", redis)
+		old := dir.startIn([]string{"setpriv", "--bounding-set=-kill"}, "old", givesUpRoot, follow(first)...)
+		old.expectReady(ctx)
+		next := dir.start("next", sleeps, contend("next", redis)...)
+		stepDown(ctx, first)
+		Consistently(next.readLog).WithContext(ctx).WithTimeout(2 * stopBudget).Should(BeEmpty())
+		Eventually(old.Output).WithContext(ctx).Should(MatchRegexp(`"error".*may not kill.*sleep.*CAP_KILL`))
+		Expect(old.Output()).NotTo(ContainSubstring("killing"))
+		Expect(reasonOf(ctx, first)()).To(ContainSubstring("a process of the command still lives"))
+		old.killTree()
+		next.expectReady(ctx)
+	}, SpecTimeout(behaviour.Timeout))
+})
+
+var _ = Describe("A frozen podlease exec", func() {
+	It("keeps the sidecar of a standby from holding the lease, until it continues", func(ctx SpecContext) {
+		dir, redis := newLockDir(), nodes(1)
+		old := dir.start("old", sleeps, contend("old", redis)...)
+		old.expectReady(ctx)
+		standby := sidecar("standby", redis, "--require-command")
+		frozen := dir.start("frozen", sleeps, follow(standby)...)
+		Eventually(frozen.Output).WithContext(ctx).Should(ContainSubstring("held by old"))
+		Expect(frozen.Freeze()).To(Succeed())
+		Expect(old.Signal(syscall.SIGTERM)).To(Succeed())
+		Eventually(reasonOf(ctx, standby)).WithContext(ctx).ShouldNot(Equal("held by old"))
+		dir.start("next", lockFiles, contend("next", redis)...).expectExitCode(ctx, 0)
+		Expect(frozen.Thaw()).To(Succeed())
+		frozen.expectReady(ctx)
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("does not count a command as a success that the keeper has ended with SIGTERM", func(ctx SpecContext) {
+		script := lockFiles + `trap 'echo TERM >>"$LOG"; exit 0' TERM; echo ready >>"$LOG"; sleep 600 & wait`
+		c := newLockDir().start("old", script, append(contend("old", nodes(1)), "--run-id=1")...)
+		c.expectReady(ctx)
+		Expect(c.Freeze()).To(Succeed())
+		Eventually(c.readLog).WithContext(ctx).Should(HaveSuffix("ready\nTERM\n"))
+		Expect(c.Thaw()).To(Succeed())
+		Eventually(c.tokens).WithContext(ctx).Should(HaveLen(2))
+	}, SpecTimeout(behaviour.Timeout))
+})

@@ -1,0 +1,200 @@
+package exec_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/onsi/gomega/gbytes"
+	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/child"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+const (
+	ctrlC, ctrlS, ctrlZ = "\x03", "\x13", "\x1a"
+	// guarded is what a user types to run the terminal's job under podlease exec.
+	guarded = `$EXEC -- bash -c "$JOB"`
+	// works writes all the time, also from another session.
+	works = lockFiles + `work='while echo work >>"$LOG"; do sleep 0.02; done'
+setsid sh -c "echo ready >>$LOG; $work" & seq 100; eval "$work"`
+	// prompts asks the user, as ssh and sudo do.
+	prompts = lockFiles + `echo ready >>"$LOG"; read -r word </dev/tty; echo "got $word" >>"$LOG"`
+)
+
+// terminal is an interactive bash on a pseudo-terminal.
+type terminal struct {
+	job      *command
+	keyboard *os.File
+	screen   *gbytes.Buffer
+}
+
+func openPTY() (master, slave *os.File) {
+	GinkgoHelper()
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	Expect(err).NotTo(HaveOccurred())
+	Expect(unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)).To(Succeed())
+	number, err := unix.IoctlGetUint32(fd, unix.TIOCGPTN)
+	Expect(err).NotTo(HaveOccurred())
+	slave, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	Expect(err).NotTo(HaveOccurred())
+	return os.NewFile(uintptr(fd), "ptmx"), slave
+}
+
+// terminal opens a terminal, types a line, and waits until the job runs.
+func (d lockDir) terminal(ctx context.Context, line, job string, flags ...string) *terminal {
+	GinkgoHelper()
+	master, slave := openPTY()
+	defer slave.Close()
+	t := &terminal{
+		job: &command{alive: d.file("job.alive"), log: d.file("job.log")}, keyboard: master, screen: gbytes.NewBuffer(),
+	}
+	go func() { _, _ = io.Copy(t.screen, master) }()
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), "env", "--default-signal",
+		"sh", "-c", "PS1='prompt> ' exec bash --norc --noediting -i >&0 2>&0")
+	cmd.Stdin, cmd.SysProcAttr = slave, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	cmd.Env = sidecartest.Environment("ALIVE="+t.job.alive, "SHARED="+d.file("shared"), "LOG="+t.job.log, "JOB="+job,
+		"EXEC="+string(programFor(flags))+" exec "+strings.Join(flags, " "), "TERM=vt100", "HISTFILE=", "LESSHISTFILE=-")
+	var err error
+	t.job.Process, err = child.Start(cmd)
+	Expect(err).NotTo(HaveOccurred())
+	DeferCleanup(t.close)
+	t.expect(ctx, "prompt> ")
+	t.press(line + "\n")
+	t.job.expectReady(ctx)
+	return t
+}
+
+// close kills all processes of the terminal's session.
+func (t *terminal) close() {
+	GinkgoWriter.Printf("--- screen:\n%s\n", strings.ReplaceAll(string(t.screen.Contents()), "\x1b", "^["))
+	processes, _ := os.ReadDir("/proc")
+	for _, p := range processes {
+		pid, _ := strconv.Atoi(p.Name())
+		if session, _ := unix.Getsid(pid); session == t.job.PID() {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
+	_ = t.keyboard.Close()
+	t.job.killTree()
+}
+
+func (t *terminal) press(keys string) {
+	GinkgoHelper()
+	Expect(t.keyboard.WriteString(keys)).Error().NotTo(HaveOccurred())
+}
+
+func (t *terminal) expect(ctx context.Context, pattern string) {
+	GinkgoHelper()
+	Eventually(t.screen).WithContext(ctx).Should(gbytes.Say("(?s)%s", pattern))
+}
+
+// writes reports whether the job writes within a moment.
+func (t *terminal) writes() bool {
+	before := t.job.readLog()
+	time.Sleep(200 * time.Millisecond)
+	return t.job.readLog() != before
+}
+
+var _ = Describe("podlease exec on a terminal", func() {
+	// patient returns flags for a lease that outlasts a suspended job.
+	patient := func() []string { return append(contend("me", nodes(1)), "--ttl=2m") }
+
+	DescribeTable("suspends the whole job at Ctrl-Z, and continues it at fg", func(ctx SpecContext, line string) {
+		t := newLockDir().terminal(ctx, line, works, patient()...)
+		for range 2 {
+			t.press(ctrlZ)
+			t.expect(ctx, "Stopped.*prompt> ")
+			Eventually(t.writes).WithContext(ctx).Should(BeFalse())
+			t.press("fg\n")
+			Eventually(t.writes).WithContext(ctx).Should(BeTrue())
+		}
+		t.press(ctrlC)
+		Eventually(t.job.running).WithContext(ctx).Should(BeFalse())
+		Expect(t.job.tokens()).To(HaveLen(1))
+	},
+		Entry("alone", guarded),
+		Entry("after a pipe", "echo x | "+guarded),
+		Entry("before a pipe", guarded+" | cat"),
+		Entry("in a script", "bash -c '"+guarded+"; true'"),
+	)
+
+	It("ends a job that stays suspended before its successor starts, and starts it again", func(ctx SpecContext) {
+		dir, redis := newLockDir(), nodes(1)
+		t := dir.terminal(ctx, guarded, works, follow(sidecar("first", redis))...)
+		t.press(ctrlZ)
+		t.expect(ctx, "Stopped.*prompt> ")
+		dir.start("next", lockFiles, contend("next", redis)...).expectExitCode(ctx, 0)
+		t.press("fg\n")
+		Eventually(t.job.tokens).WithContext(ctx).Should(HaveLen(2))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("leaves the keyboard to a pager, and still stops the job", func(ctx SpecContext) {
+		dir, redis := newLockDir(), nodes(1)
+		first := sidecar("first", redis)
+		t := dir.terminal(ctx, guarded+" | less", works, follow(first)...)
+		t.expect(ctx, `\n20\r`)
+		t.press(" ")
+		t.expect(ctx, `\n40\r`)
+		stepDown(ctx, first)
+		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
+	}, SpecTimeout(behaviour.Timeout))
+
+	DescribeTable("lets the job prompt on /dev/tty", func(ctx SpecContext, line string) {
+		t := newLockDir().terminal(ctx, line+`; echo "code $?"`, prompts, patient()...)
+		t.press("yes\n# for the next reader\n")
+		t.expect(ctx, "code 0")
+		Expect(t.job.readLog()).To(HaveSuffix("got yes\n"))
+	},
+		Entry("with redirected input", guarded+" </dev/null"),
+		Entry("under timeout", `$EXEC -- timeout 50 bash -c "$JOB" </dev/null`),
+		Entry("and returns the terminal to a script", "bash -c '"+guarded+" </dev/null; read -r'"),
+	)
+
+	It("returns the terminal to a pager after a prompt", func(ctx SpecContext) {
+		t := newLockDir().terminal(ctx, guarded+` | sh -c 'read -r _; read -r key </dev/tty; echo "key $key"'`,
+			prompts+"; echo page; sleep 600", patient()...)
+		t.press("yes\nq\n")
+		t.expect(ctx, "key q")
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("stops in the background until fg if the job prompts", func(ctx SpecContext) {
+		t := newLockDir().terminal(ctx, "set -b; "+guarded+" &", prompts, patient()...)
+		t.expect(ctx, "Stopped")
+		t.press("fg\nyes\n")
+		Eventually(t.job.readLog).WithContext(ctx).Should(HaveSuffix("got yes\n"))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("ignores Ctrl-Z if no shell could continue the job", func(ctx SpecContext) {
+		t := newLockDir().terminal(ctx, "exec "+guarded, prompts, patient()...)
+		t.press(ctrlZ)
+		t.expect(ctx, `\^Z`)
+		t.press("yes\n")
+		t.job.expectExitCode(ctx, 0)
+		Expect(t.job.readLog()).To(HaveSuffix("got yes\n"))
+	}, SpecTimeout(behaviour.Timeout))
+
+	DescribeTable("stops the job in a step-down", func(ctx SpecContext, line, keys string) {
+		dir, redis := newLockDir(), nodes(1)
+		first := sidecar("first", redis)
+		t := dir.terminal(ctx, line, ignoresSIGTERM, follow(first)...)
+		t.press(keys)
+		stepDown(ctx, first)
+		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
+		Expect(t.screen).NotTo(gbytes.Say("Stopped"))
+	},
+		Entry("after Ctrl-S", guarded, ctrlS),
+		Entry("with stty tostop", "stty tostop; "+guarded, ""),
+	)
+})
