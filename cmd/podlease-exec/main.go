@@ -7,6 +7,7 @@ import (
 	"context"
 	"os"
 
+	"github.com/podlease/podlease/internal/exec/execcmd"
 	"github.com/podlease/podlease/internal/exec/keeper"
 )
 
@@ -15,5 +16,5 @@ var version = "(devel)"
 
 func main() {
 	keeper.Main()
-	os.Exit(run(context.Background(), os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
+	os.Exit(execcmd.Main(context.Background(), version, os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 }

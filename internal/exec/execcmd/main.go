@@ -1,4 +1,4 @@
-package main
+package execcmd
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/podlease/podlease/internal/exec/execcmd"
 	"github.com/podlease/podlease/internal/exit"
 	"github.com/podlease/podlease/internal/settings"
 )
@@ -26,16 +25,22 @@ For the flags of a command, add --help.
 type command interface {
 	AddFlags(f *settings.Flags)
 	Complete(f *settings.Flags, arguments []string) error
-	Run(ctx context.Context, p execcmd.Process) error
+	Run(ctx context.Context, p Process) error
 }
 
-// run runs one command line and returns the exit code.
-func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int {
-	p := execcmd.Process{Env: env, Stdout: stdout, Stderr: stderr}
+// program is one call of podlease-exec.
+type program struct {
+	Process
+	version string
+}
+
+// Main runs one command line of podlease-exec, and returns the exit code.
+func Main(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
+	p := program{Process{Env: env, Stdout: stdout, Stderr: stderr}, version}
 	return exit.Report(dispatch(ctx, args, p), "podlease", stderr)
 }
 
-func dispatch(ctx context.Context, args []string, p execcmd.Process) error {
+func dispatch(ctx context.Context, args []string, p program) error {
 	name := "help"
 	if len(args) > 0 {
 		name, args = args[0], args[1:]
@@ -47,18 +52,18 @@ func dispatch(ctx context.Context, args []string, p execcmd.Process) error {
 	case "version", "--version":
 		return printVersion(p)
 	case "install":
-		return runCommand(ctx, &execcmd.Install{}, "PATH may exist and be in use.", args, p)
+		return runCommand(ctx, &Install{}, "PATH may exist and be in use.", args, p)
 	case "exec":
 		if len(args) > 0 && args[0] == "probe" {
-			return runCommand(ctx, &execcmd.ProbeOptions{}, execcmd.ProbeAbout, args[1:], p)
+			return runCommand(ctx, &ProbeOptions{}, ProbeAbout, args[1:], p)
 		}
-		return runCommand(ctx, &follower{}, execcmd.About, args, p)
+		return runCommand(ctx, &follower{}, About, args, p)
 	}
 	return &settings.Error{Text: fmt.Sprintf("unknown command %q: this program has only exec, install and version; "+
 		"the complete program podlease has the others", name)}
 }
 
-func runCommand(ctx context.Context, c command, about string, args []string, p execcmd.Process) error {
+func runCommand(ctx context.Context, c command, about string, args []string, p program) error {
 	flags := settings.NewFlags("podlease")
 	c.AddFlags(flags)
 	arguments := flags.Arguments()
@@ -76,16 +81,16 @@ func runCommand(ctx context.Context, c command, about string, args []string, p e
 	if err := c.Complete(flags, *arguments); err != nil {
 		return err
 	}
-	return c.Run(ctx, p)
+	return c.Run(ctx, p.Process)
 }
 
-func printVersion(p execcmd.Process) error {
-	_, err := fmt.Fprintln(p.Stdout, "podlease", version)
+func printVersion(p program) error {
+	_, err := fmt.Fprintln(p.Stdout, "podlease", p.version)
 	return err
 }
 
 // follower is podlease exec. It needs a sidecar.
-type follower struct{ execcmd.Options }
+type follower struct{ Options }
 
 func (f *follower) Complete(flags *settings.Flags, arguments []string) error {
 	if err := f.Options.Complete(flags, arguments); err != nil {
@@ -97,4 +102,4 @@ func (f *follower) Complete(flags *settings.Flags, arguments []string) error {
 	return nil
 }
 
-func (f *follower) Run(ctx context.Context, p execcmd.Process) error { return f.Follow(ctx, p) }
+func (f *follower) Run(ctx context.Context, p Process) error { return f.Follow(ctx, p) }

@@ -1,4 +1,4 @@
-package main
+package execcmd
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 func installed(t *testing.T, args ...string) (code int, stderr string) {
 	t.Helper()
 	var out, errOut strings.Builder
-	code = run(t.Context(), append([]string{"install"}, args...), nil, &out, &errOut)
+	code = Main(t.Context(), "v1.2.3", append([]string{"install"}, args...), nil, &out, &errOut)
 	return code, errOut.String()
 }
 

@@ -1,4 +1,4 @@
-package main
+package execcmd
 
 import (
 	"strings"
@@ -14,8 +14,8 @@ func TestCommandLines(t *testing.T) {
 		"nothing":       {code: 0, says: []string{"podlease exec --sidecar", "podlease exec probe", "podlease install PATH"}},
 		"help":          {args: []string{"exec", "--help"}, code: 0, says: []string{"PODLEASE_SIDECAR", "--wait", "forever"}},
 		"help on probe": {args: []string{"exec", "probe", "--help"}, code: 0, says: []string{"--grace", "PODLEASE_TIMEOUT"}},
-		"version":       {args: []string{"version"}, code: 0, says: []string{"podlease " + version}},
-		"--version":     {args: []string{"--version"}, code: 0, says: []string{"podlease " + version}},
+		"version":       {args: []string{"version"}, code: 0, says: []string{"podlease v1.2.3"}},
+		"--version":     {args: []string{"--version"}, code: 0, says: []string{"podlease v1.2.3"}},
 		"a command of the complete program": {
 			args: []string{"status"}, code: 2, says: []string{`"status"`, "exec, install and version"},
 		},
@@ -30,7 +30,7 @@ func TestCommandLines(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var stdout, stderr strings.Builder
-			code := run(t.Context(), tc.args, tc.env, &stdout, &stderr)
+			code := Main(t.Context(), "v1.2.3", tc.args, tc.env, &stdout, &stderr)
 			output := stdout.String() + stderr.String()
 			if code != tc.code || tc.code != 0 && strings.Count(output, "\n") != 1 {
 				t.Errorf("exit code %d, %q; want %d, and one line unless it is 0", code, output, tc.code)
