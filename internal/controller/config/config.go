@@ -87,7 +87,27 @@ func readFile(path string) (File, error) {
 		return c, err
 	}
 	c.RoleLabel = cmp.Or(c.RoleLabel, annotations.Role)
+	if err := c.cleanNodes(); err != nil {
+		return c, err
+	}
 	return c, c.check()
+}
+
+// cleanNodes reads the lists of nodes as a sidecar does, so that no Pod gets a wrong address or a
+// password in its arguments.
+func (c *File) cleanNodes() error {
+	for name, q := range c.Quorums {
+		list, err := nodes.ParseList(q.Nodes)
+		if err != nil {
+			return fmt.Errorf("quorums.%s.nodes: %w", name, err)
+		}
+		q.Nodes = nil
+		for _, node := range list {
+			q.Nodes = append(q.Nodes, node.Text)
+		}
+		c.Quorums[name] = q
+	}
+	return nil
 }
 
 func (c *File) check() error {

@@ -3,6 +3,8 @@ package injection
 import (
 	"slices"
 	"strings"
+
+	"github.com/podlease/podlease/internal/plaintext"
 )
 
 // NodeListsDiffer reports whether two lists of Redis nodes differ by more than one node. Then two
@@ -25,7 +27,9 @@ func missingFrom(list, nodes []string) int {
 
 // sameServer reports whether two addresses name the same server. A server can have port 6379, and
 // port 6380 for TLS.
-func sameServer(a, b string) bool { return withoutTLS(a) == withoutTLS(b) }
+func sameServer(a, b string) bool {
+	return withoutTLS(plaintext.Clean(a)) == withoutTLS(plaintext.Clean(b))
+}
 
 func withoutTLS(address string) string {
 	if host, ok := strings.CutPrefix(address, "rediss://"); ok {

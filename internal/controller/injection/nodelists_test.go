@@ -16,3 +16,10 @@ func TestNodeListsDifferIgnoresTLS(t *testing.T) {
 		t.Error("two different servers count as the same")
 	}
 }
+
+// An older controller passes a list to the Pods as the user typed it.
+func TestNodeListsDifferIgnoresSpaces(t *testing.T) {
+	if injection.NodeListsDiffer([]string{"\ufeffa:1", " b:1"}, []string{"a:1", "b:1"}) {
+		t.Error("the same servers count as different")
+	}
+}
