@@ -184,6 +184,9 @@ func (m *Machine) Draining() bool { return m.orders.draining }
 // CommandLives returns what the last CommandSeen has said.
 func (m *Machine) CommandLives() bool { return m.commandLives }
 
+// Retired reports whether the workload is about to be stopped, and may act until then.
+func (m *Machine) Retired() bool { return m.orders.retired }
+
 // FencingToken returns the fencing token of the current term, or of the last one after its end. It
 // returns 0 if that term has none.
 func (m *Machine) FencingToken() uint64 { return m.term.fencingToken }

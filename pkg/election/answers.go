@@ -24,7 +24,7 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 		Lock: c.cfg.Lock, Identity: c.opt.Identity, RunID: c.opt.RunID,
 		Role: Standby, Holder: view.Holder, AsOf: at,
 		Quorum: Quorum{Size: c.locker.Size(), Needed: redlock.Quorum(c.locker.Size()), Held: view.Votes},
-		State:  state.State, Reason: state.Reason, Draining: c.machine.Draining(),
+		State:  state.State, Reason: state.Reason, Draining: c.machine.Draining(), Retired: c.machine.Retired(),
 	}
 	if remaining > 0 {
 		l.Term, l.Holder = c.lease.Term(), c.opt.Identity

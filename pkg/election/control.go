@@ -75,3 +75,7 @@ func (c *Candidate) RecordRun(ctx context.Context) error {
 func (c *Candidate) SetPriority(p int) {
 	c.step(candidate.Event{Kind: candidate.Prioritize, Priority: p})
 }
+
+// SetYielding sets whether the candidate contends after all candidates that do not yield, whatever
+// their priority. It does not end a term.
+func (c *Candidate) SetYielding(yielding bool) { c.contender.SetYielding(yielding) }

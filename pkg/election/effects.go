@@ -175,8 +175,10 @@ func (c *Candidate) observe() error {
 	if newConflict {
 		c.cfg.Log.Info("the candidate does not contend: its settings conflict with the holder's", "reason", view.Reason)
 	}
-	if idle && now >= c.probeAt && (quorum < 0 || quorum >= c.opt.TTL) {
-		// A candidate that does not contend keeps probing the nodes, so readiness stays accurate.
+	forgetsHolder := view.Holder != "" && view.Remaining <= c.tickInterval()+c.opt.NodeTimeout
+	if idle && now >= c.probeAt && (forgetsHolder || quorum < 0 || quorum >= c.opt.TTL) {
+		// A candidate that does not contend keeps probing the nodes, so readiness and the holder stay
+		// accurate.
 		c.probeAt = now + c.opt.RenewInterval
 		c.contender.Probe()
 	}

@@ -65,7 +65,9 @@ type Leadership struct {
 	// Draining says that the workload will be stopped soon. The candidate keeps its lease without
 	// being active. A standby does not contend.
 	Draining bool
-	State    State
+	// Retired says that the workload will be stopped soon, and may act until then.
+	Retired bool
+	State   State
 	// Reason says for people why the candidate is not active. It is empty if the candidate is
 	// active.
 	Reason string

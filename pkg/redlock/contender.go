@@ -133,6 +133,12 @@ func (c *Contender) waitError(stopped error) error {
 // contends at once, with -100 a quarter of the TTL later.
 func (c *Contender) SetPriority(p int) { c.step(event{kind: eventPriority, priority: p}) }
 
+// SetYielding sets whether this candidate contends after all candidates that do not yield, whatever
+// their priority. It still acquires the lease if none of them does.
+func (c *Contender) SetYielding(yielding bool) {
+	c.step(event{kind: eventYielding, yielding: yielding})
+}
+
 // Probe asks every node who holds the lock, without contending for it. It does not wait for the
 // answers.
 func (c *Contender) Probe() { c.step(event{kind: eventProbe}) }

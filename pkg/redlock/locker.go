@@ -170,6 +170,9 @@ func (l *Locker) Now() time.Duration { return l.opt.Clock() }
 // Size returns the number of nodes.
 func (l *Locker) Size() int { return len(l.nodes) }
 
+// Node returns node i, from 0 to Size-1, for requests about keys that no lock uses.
+func (l *Locker) Node(i int) Node { return l.nodes[i] }
+
 // Close ends renewals, subscriptions, repeated releases and all waiting calls. It returns when no
 // request is under way. It does not release leases, and closes the nodes only with CloseNodes.
 func (l *Locker) Close() {

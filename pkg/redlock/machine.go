@@ -32,13 +32,14 @@ import (
 //
 // The public types are in locker.go, contender.go, lease.go and node.go.
 type machine struct {
-	servers *servers
-	lock    string // the name of the lock, for messages
-	keys    Keys
-	state   state
-	once    bool          // the machine makes only one attempt
-	delay   time.Duration // how much later a lower priority makes this candidate contend
-	peers   []peer        // by node
+	servers  *servers
+	lock     string // the name of the lock, for messages
+	keys     Keys
+	state    state
+	once     bool          // the machine makes only one attempt
+	delay    time.Duration // how much later a lower priority makes this candidate contend
+	yielding bool          // this candidate contends after those of every priority
+	peers    []peer        // by node
 	// listening says that the driver must subscribe to release notices. A first attempt that succeeds
 	// needs no subscription.
 	listening bool
@@ -153,6 +154,7 @@ const (
 	eventRelease                    // the workload has stopped: release the lease
 	eventProbe                      // ask every node who holds the lock
 	eventPriority                   // the priority changed
+	eventYielding                   // the candidate begins or ceases to yield
 	eventNotice                     // a node's subscription delivered a notice
 	eventReply                      // a request was answered, or failed
 )
@@ -171,6 +173,7 @@ type event struct {
 	lease    string // the token of the lease that a command is for: a late release must never end the next lease
 	record   string // eventRecord
 	priority int    // eventPriority: -100 to 0
+	yielding bool   // eventYielding
 	node     int    // eventNotice
 	notice   Notice // eventNotice
 	sent     send   // eventReply
@@ -255,6 +258,8 @@ func (m *machine) onCommand(now time.Duration, e event) {
 		m.probeAll(now)
 	case eventPriority:
 		m.delay = m.servers.opt.TTL * time.Duration(-min(max(e.priority, -100), 0)) / 400
+	case eventYielding:
+		m.yielding = e.yielding
 	case eventTick, eventNotice, eventReply:
 	}
 }

@@ -27,7 +27,7 @@ func (m *machine) start(now time.Duration, once bool) {
 	if m.err != nil {
 		return
 	}
-	if !once && (m.delay > 0 || m.conflictEnds() > now) {
+	if !once && (m.lateBy() > 0 || m.conflictEnds() > now) {
 		m.become(stateWatching, causeMustWait)
 		return
 	}
@@ -66,7 +66,7 @@ func (m *machine) decideWatching(now time.Duration) bool {
 		return m.contend(now, causeFree)
 	}
 	for i := range m.peers {
-		if m.due(now, m.probeNodeAt(&m.peers[i])) {
+		if p := &m.peers[i]; m.due(now, min(m.probeNodeAt(p), m.refreshAt(p))) {
 			m.probe(now, i)
 		}
 	}
@@ -84,7 +84,17 @@ func (m *machine) contendAt() time.Duration {
 			return never
 		}
 	}
-	return max(at+m.delay, s.backoff, m.conflictEnds())
+	return max(at+m.lateBy(), s.backoff, m.conflictEnds())
+}
+
+// lateBy returns how long this candidate leaves an available lock to the others. If it yields, that
+// includes a whole attempt of a candidate with the lowest priority.
+func (m *machine) lateBy() time.Duration {
+	if !m.yielding {
+		return m.delay
+	}
+	opt := &m.servers.opt
+	return m.delay + opt.TTL/4 + (attemptTimeouts+1)*opt.NodeTimeout
 }
 
 // freeAt returns when a quorum of nodes may grant the lock, according to their last replies. The
@@ -134,6 +144,16 @@ func (m *machine) probeNodeAt(p *peer) time.Duration {
 		return ended
 	}
 	return soon
+}
+
+// refreshAt returns when a candidate that contends late must probe a node, so that it still knows
+// the holder. Other candidates learn that from their attempt when the key would expire.
+func (m *machine) refreshAt(p *peer) time.Duration {
+	timeout := m.servers.opt.NodeTimeout
+	if m.lateBy() == 0 || p.probing || p.owner == "" || p.heardAt >= p.expires-2*timeout {
+		return never
+	}
+	return p.expires - timeout
 }
 
 // witness returns the last node in the order of the lock that has this token and answers. An
