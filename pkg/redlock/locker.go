@@ -42,6 +42,10 @@ type Options struct {
 	Identity string
 	// NoFencing turns off fencing tokens.
 	NoFencing bool
+	// ExpireCounters lets the fencing counter of an idle lock expire after a quarantine. Otherwise
+	// each name leaves a key on the nodes for ever. Fencing tokens still grow. Use it only if all
+	// candidates of a lock have it.
+	ExpireCounters bool
 	// RunID names one run of scheduled work, such as its scheduled time. The lease is then for that
 	// run only: see Lease.RecordRun. Empty means that the lease is not for a run.
 	RunID string

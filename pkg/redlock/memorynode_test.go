@@ -19,6 +19,9 @@ type memoryNode struct {
 	fence    uint64
 	records  map[string]string // by key, for the rest of the test
 
+	fenceExpires  time.Duration // by its clock; 0 for never
+	expiredFences int
+
 	full    bool // out of memory: no new key
 	unfit   bool // a replica
 	frozen  bool
@@ -80,6 +83,10 @@ func (n *memoryNode) execute(trueTime time.Duration, req Request, publish func(N
 	mature := req.Quarantine == 0 || req.MatureServerID == n.serverID || req.Unseen && uptime-time.Second >= req.Quarantine
 	r := Reply{ServerID: n.serverID, InQuarantine: !mature, Uptime: uptime, Time: now.Microseconds()}
 	n.shown(trueTime)
+	if n.fence > 0 && n.fenceExpires > 0 && now >= n.fenceExpires {
+		n.fence = 0
+		n.expiredFences++
+	}
 	switch {
 	case n.unfit:
 		return Reply{}, errReplica
@@ -95,10 +102,10 @@ func (n *memoryNode) execute(trueTime time.Duration, req Request, publish func(N
 		return Reply{}, errMemory
 	case n.owner == "":
 		r.Outcome, n.owner, n.expires = Taken, req.Token, now+req.TTL
-		n.fence = max(n.fence+1, req.Fence)
+		n.count(now, req, 1)
 	default:
 		r.Outcome, n.expires = Extended, now+req.TTL
-		n.fence = max(n.fence, req.Fence)
+		n.count(now, req, 0)
 	}
 	r.Fence = n.fence
 	if req.Record != "" && r.Outcome.grants() {
@@ -108,6 +115,17 @@ func (n *memoryNode) execute(trueTime time.Duration, req Request, publish func(N
 		r.Record = n.records[req.Keys.Run]
 	}
 	return r, nil
+}
+
+// count raises the fencing counter by step, and at least to the proposal.
+func (n *memoryNode) count(now time.Duration, req Request, step uint64) {
+	if n.fence == 0 && req.FenceLife > 0 && step > 0 {
+		n.fence = uint64(max(now-req.FenceLife, 0).Microseconds())
+	}
+	n.fence, n.fenceExpires = max(n.fence+step, req.Fence), 0
+	if req.FenceLife > 0 {
+		n.fenceExpires = max(now, time.Duration(n.fence)*time.Microsecond) + req.FenceLife
+	}
 }
 
 // record remembers a run that has succeeded.

@@ -141,6 +141,11 @@ var mutants = []mutant{
 	}
 	return b`}},
 	},
+	{ // rule 17
+		name: "an expired fencing counter counts as 0", harm: "has the fencing token",
+		test:  "TestAnOldProposalDoesNotUndercutAnExpiredCounter",
+		edits: []edit{{file: "memorynode_test.go", old: `max(now-req.FenceLife, 0).Microseconds()`, new: `0`}},
+	},
 	{ // rule 13
 		name: "the lease is released before the workload has stopped", harm: "the hand-over takes",
 		pkg: "../election", test: "TestACandidateThatCannotSeeItsWorkloadWaitsForTheStopBudget",

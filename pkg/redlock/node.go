@@ -100,6 +100,10 @@ type Request struct {
 	NotAfter int64
 	// Fence is the proposed fencing token; 0 does not change the counter.
 	Fence uint64
+	// FenceLife lets the counter expire, at least this long after the take and after the node's
+	// clock has passed its value. An absent counter then counts as the node's time less FenceLife,
+	// which no expired counter exceeds (rule 17). With 0, the counter never expires.
+	FenceLife time.Duration
 	// Record is written at Keys.Run if the node grants the vote, and kept for KeepFor. Empty writes
 	// nothing (rule 21).
 	Record  string

@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -67,6 +68,9 @@ func (s *servers) answered(i int, fenceKey string, sent, now time.Duration, r Re
 func (s *servers) permit(i int, now, until time.Duration, req *Request) {
 	h := &s.histories[i]
 	req.Quarantine = s.opt.Quarantine
+	if s.opt.ExpireCounters {
+		req.FenceLife = cmp.Or(s.opt.Quarantine, max(s.opt.TTL, timing.DefaultQuarantine))
+	}
 	req.Unseen = !h.clock.known
 	if h.mature(now, s.opt.Quarantine) {
 		req.MatureServerID = h.serverID

@@ -29,6 +29,7 @@ const simLength = 100 * time.Second
 type setting struct {
 	favour       string // every second fault is this one
 	runs         bool   // the candidates do scheduled runs
+	expiring     bool   // idle fencing counters expire
 	noQuarantine bool   // this field and all below break an assumption
 	goClock      bool   // candidates use a clock that stops while the process is frozen
 	swapTwo      bool   // some candidates have a list with two other nodes
@@ -50,6 +51,7 @@ var worlds = map[string]setting{
 	"go-clock":     {goClock: true},
 	"swap-two":     {swapTwo: true},
 	"runs":         {runs: true},
+	"expiring":     {expiring: true},
 	"late-record":  {runs: true, lateRecord: true},
 }
 
@@ -84,7 +86,7 @@ func newSimulation(seed uint64, set setting) *simulation {
 	ttl := []time.Duration{time.Second, 3 * time.Second, 10 * time.Second}[rng.IntN(3)]
 	opt := Options{
 		TTL: ttl, StopBudget: []time.Duration{0, ttl / 10, ttl / 4}[rng.IntN(3)],
-		Quarantine: max(ttl, 3*time.Second) + time.Second,
+		Quarantine: max(ttl, 3*time.Second) + time.Second, ExpireCounters: set.expiring,
 	}
 	if set.noQuarantine {
 		opt.Quarantine = 0
@@ -241,6 +243,9 @@ func (p *place) unfreeze() {
 // runSeed runs the simulation, ends all faults, and checks the final state.
 func (s *simulation) runSeed() error {
 	s.in(s.within(s.opt.TTL), s.strike)
+	if s.set.expiring {
+		s.idleOften()
+	}
 	if err := s.run(simLength); err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@
 --
 -- KEYS: the lock; the counter of fencing tokens (optional).
 -- ARGV: token, TTL in ms, the time after which the key may not be set, proposed
--- fencing token.
+-- fencing token, Request.FenceLife in ms.
 -- The reply is that of lock.lua, but may end after the counter.
 -- IDENTITY
 local time = redis.call('TIME')
@@ -16,16 +16,24 @@ local set = not late and redis.pcall('SET', lock, ARGV[1], 'NX', 'PX', ARGV[2])
 
 if set and set.ok then
   if not counter then return {1, now, 0} end
-  -- If the stored counter is not below the proposal, the lines below correct it.
+  -- KEEPTTL protects a key of another program. The lines below correct value and expiry.
   local stored = redis.pcall('SET', counter, proposal, 'KEEPTTL', 'GET')
-  if not stored then return {1, now, tonumber(proposal)} end
+  local fence, life = tonumber(proposal), tonumber(ARGV[5])
+  if not stored and life == 0 then return {1, now, fence} end
   local unusable = type(stored) == 'table' and stored.err
   if not unusable then
-    local number = #stored <= 16 and string.match(stored, '^%d+$') and tonumber(stored) or 9007199254740992
-    if number < tonumber(proposal) then return {1, now, tonumber(proposal)} end
+    local number = now - life * 1000
+    if stored then
+      number = #stored <= 16 and string.match(stored, '^%d+$') and tonumber(stored) or 9007199254740992
+    end
     if number < 9006099743113216 then -- 2^53 - 2^40
-      redis.call('SET', counter, string.format('%.0f', number + 1))
-      return {1, now, number + 1}
+      if number >= fence then fence, proposal = number + 1, string.format('%.0f', number + 1) end
+      if life > 0 then
+        redis.call('SET', counter, proposal, 'PX', string.format('%.0f', math.max(fence - now, 0) / 1000 + life + 1000))
+      else
+        redis.call('SET', counter, proposal)
+      end
+      return {1, now, fence}
     end
     redis.call('SET', counter, stored, 'KEEPTTL')
     unusable = number > 9006099743113216 and 'WRONGTYPE not a number from 0 to 2^53-2^40'

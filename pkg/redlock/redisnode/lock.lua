@@ -3,7 +3,9 @@
 --
 -- KEYS: the lock; the counter of fencing tokens (optional).
 -- ARGV: operation, token, TTL in ms, whether an absent key may be set, the time
--- after which it may not be set, proposed fencing token, channel, notice.
+-- after which it may not be set, proposed fencing token, channel, notice,
+-- Request.FenceLife in ms. A counter lives a second longer than that, because the
+-- server may date the expiry from the start of the script.
 --
 -- The reply is {outcome, time, counter, owner, PTTL, identity}. After a release,
 -- the owner field has the reason if the server forbade the notice, and the PTTL
@@ -56,7 +58,7 @@ if counter then
   end
 end
 
-local proposal = tonumber(ARGV[6])
+local proposal, life = tonumber(ARGV[6]), tonumber(ARGV[9])
 if op == 'take' and owner == token then
   -- PEXPIRE works when the server is out of memory, SET does not. A counter that
   -- cannot be written does not cost the vote: the caller sees the stored number.
@@ -65,6 +67,9 @@ if op == 'take' and owner == token then
   if proposal > stored and counter and not unusable then
     local counted = redis.pcall('SET', counter, string.format('%.0f', proposal))
     if not counted.err then stored = proposal end
+  end
+  if life > 0 and stored > 0 then
+    redis.pcall('PEXPIRE', counter, string.format('%.0f', math.max(stored - now, 0) / 1000 + life + 1000))
   end
   return {2, now, stored, '', 0, identity}
 end
@@ -80,6 +85,7 @@ local latest = tonumber(ARGV[5])
 if latest > 0 and now > latest then return {5, now, stored, '', 0, identity} end
 
 if proposal > 0 and counter then
+  if life > 0 and stored == 0 then stored = now - life * 1000 end
   if stored >= proposal then proposal = stored + 1 end
   if not unusable and proposal > 9006099743113216 then
     unusable = 'COUNTERFULL the fencing counter has reached its limit of 2^53-2^40'
@@ -88,6 +94,9 @@ if proposal > 0 and counter then
   local counted = redis.pcall('SET', counter, string.format('%.0f', proposal))
   if counted.err then return {0, counter, counted.err} end
   stored = proposal
+  if life > 0 then
+    redis.pcall('PEXPIRE', counter, string.format('%.0f', math.max(stored - now, 0) / 1000 + life + 1000))
+  end
 end
 local set = redis.pcall('SET', lock, token, 'PX', ARGV[3])
 if set.err then return {0, lock, set.err} end

@@ -83,7 +83,7 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 	if req.Keys.Fence != "" {
 		keys = append(keys, req.Keys.Fence)
 	}
-	size := 3 + 8
+	size := 3 + 9
 	if withIdentity {
 		size += 5
 	}
@@ -104,6 +104,7 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 	b = appendInt(b, int64(req.Fence)) //nolint:gosec // at most MaxFence
 	b = appendString(b, req.Keys.Channel)
 	b = appendString(b, req.Notice)
+	b = appendInt(b, milliseconds(req.FenceLife))
 	if withIdentity {
 		b = appendString(b, req.MatureServerID)
 		b = appendFlag(b, req.Unseen)
@@ -143,7 +144,7 @@ func (s *session) encodeClaim(b []byte, req *redlock.Request) []byte {
 	if req.Keys.Fence != "" && req.Fence > 0 {
 		keys = 2
 	}
-	b = appendArray(b, 3+keys+4)
+	b = appendArray(b, 3+keys+5)
 	b = appendString(appendString(b, "evalsha"), s.claimHash)
 	b = appendString(appendInt(b, int64(keys)), req.Keys.Lock)
 	if keys == 2 {
@@ -152,7 +153,8 @@ func (s *session) encodeClaim(b []byte, req *redlock.Request) []byte {
 	b = appendString(b, req.Token)
 	b = appendInt(b, req.TTL.Milliseconds())
 	b = appendInt(b, cmp.Or(req.NotAfter, endOfTime))
-	return appendInt(b, int64(req.Fence)) //nolint:gosec // at most MaxFence
+	b = appendInt(b, int64(req.Fence)) //nolint:gosec // at most MaxFence
+	return appendInt(b, milliseconds(req.FenceLife))
 }
 
 // needsIdentity reports whether the script has to read the server's run_id and uptime.
