@@ -21,6 +21,9 @@ const (
 	AppContainer  = Prefix + "app-container"
 	Readiness     = Prefix + "readiness"
 	OnLoss        = Prefix + "on-loss"
+	OnDelete      = Prefix + "on-delete"
+	Command       = Prefix + "command"
+	Copy          = Prefix + "copy"
 	Wait          = Prefix + "wait"
 	RunID         = Prefix + "run-id"
 	HTTPPort      = Prefix + "http-port"
@@ -83,6 +86,13 @@ const (
 	OnLossRestart = "restart"
 	OnLossExit    = "exit"
 	OnLossExec    = "exec"
+
+	OnDeleteRetire   = "retire"
+	OnDeleteStepDown = "step-down"
+	OnDeleteDrain    = "drain"
+
+	CopyStandby = "standby"
+	CopyContend = "contend"
 
 	WaitForever = "forever"
 

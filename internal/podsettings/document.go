@@ -26,6 +26,11 @@ The default lock name has the namespace of the Pod and one of these names:
 2. a Job without a CronJob, or any other owner of the Pod
 3. without an owner: the name of the Pod, or its 'generateName' without the last '-'
 
+Some owners get a new name with each revision or run, such as the ReplicationControllers of a
+DeploymentConfig and the Jobs of a KEDA ScaledJob. Their Pods exclude each other only if you set
+'podlease.io/lock'. If podlease cannot know that the name stays, the webhook and 'podlease doctor'
+warn.
+
 ### Pods that the webhook refuses
 
 | Pod | why | what works |
@@ -59,6 +64,35 @@ readiness probe of the app container.
 - 'restart': all containers restart. This needs Kubernetes 1.36 or later.
 - 'exit': the sidecar exits with code 42.
 - 'exec': the command of the app runs under 'podlease exec', and only while the Pod is active.
+
+### on-delete
+
+A Pod that is being deleted begins no new term. If it is active:
+
+| value | the Pod is active until | the sidecar releases the lease | use it for |
+| --- | --- | --- | --- |
+| 'retire' | its containers have ended | then | an app that serves until its end |
+| 'drain' | the deletion begins | when the containers have ended | a hook that waits for 503 from '/leader' |
+| 'step-down' | the deletion begins | after the stop budget, or at '/v1/stopped' | an app that follows '/leader' |
+
+'auto' means 'retire' if a container has a 'preStop' hook, and with 'on-loss: exec'. Otherwise it
+means 'drain'. So by default, no other Pod becomes active while the app may still act.
+
+kube-proxy sends connections to a terminating Pod while the Service has no other endpoint. If your
+ingress controller or load balancer does not, use 'step-down'. It also helps if another container
+ends much later than the app.
+
+### command
+
+The webhook cannot read images. If a chart gives the app's container no 'command', write the image's
+command here: '["/docker-entrypoint.sh", "nginx", "-g", "daemon off;"]', or '/bin/prometheus'.
+
+1. Run 'crane config IMAGE' or 'docker image inspect IMAGE', and take its 'Entrypoint'.
+2. If the container has no 'args', add the image's 'Cmd'.
+3. If the container has 'args' and the image has no 'Entrypoint', use 'env'.
+
+The value acts like the container's 'command': 'args' follow it, and Kubernetes replaces '$(NAME)'.
+A container's own 'command' has priority. Check the value when you update the image.
 `
 
 // Markdown returns the documentation of all keys.

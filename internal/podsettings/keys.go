@@ -43,7 +43,8 @@ type Key struct {
 	// Chart is the name of the chart value under sidecar that sets the default for all Pods, or empty.
 	Chart string
 
-	check func(string) error
+	check     func(string) error
+	maxLength int // 0 means maxValue
 }
 
 // Short returns the name without the prefix.
@@ -51,13 +52,13 @@ func (k Key) Short() string { return strings.TrimPrefix(k.Name, annotations.Pref
 
 // Check returns an error that describes the allowed values, unless the value is allowed.
 func (k Key) Check(value string) error {
-	switch {
+	switch limit := max(k.maxLength, maxValue); {
 	case k.Values != nil:
 		return oneOf(k.Values...)(value)
 	case k.check == nil:
 		return nil
-	case len(value) > maxValue:
-		return fmt.Errorf("must have at most %d characters, and has %d", maxValue, len(value))
+	case len(value) > limit:
+		return fmt.Errorf("must have at most %d characters, and has %d", limit, len(value))
 	}
 	return k.check(value)
 }

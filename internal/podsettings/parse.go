@@ -250,9 +250,11 @@ func (p *parser) checkLoss(s *Set) {
 			"needs %s: %q, because only podlease exec notices that the work has succeeded",
 			annotations.OnLoss, annotations.OnLossExec)))
 	}
-	if s.OnLoss != annotations.OnLossExec && p.given(annotations.Wait) {
-		p.warnings = append(p.warnings, fmt.Sprintf("%s does nothing without %s: %q",
-			annotations.Wait, annotations.OnLoss, annotations.OnLossExec))
+	for _, key := range []string{annotations.Wait, annotations.Command} {
+		if s.OnLoss != annotations.OnLossExec && p.given(key) {
+			p.warnings = append(p.warnings, fmt.Sprintf("%s does nothing without %s: %q",
+				key, annotations.OnLoss, annotations.OnLossExec))
+		}
 	}
 }
 

@@ -76,7 +76,8 @@ var table = []Key{
 	},
 	{
 		Name: annotations.AppContainer, Author: User,
-		Default: "`kubectl.kubernetes.io/default-container`, else the first container that is not injected",
+		Default: "`kubectl.kubernetes.io/default-container`, else the first container that is not injected, " +
+			"with a warning if there are several",
 		Meaning: "The container to which `app-health` and `on-loss` apply.",
 		Allowed: "the name of one of the Pod's containers", check: checkName,
 	},
@@ -91,6 +92,18 @@ var table = []Key{
 		Name: annotations.OnLoss, Author: User, Builtin: annotations.None,
 		Meaning: "How the containers react when the Pod loses the lease, see below.",
 		Values:  []string{annotations.None, annotations.OnLossRestart, annotations.OnLossExit, annotations.OnLossExec},
+	},
+	{
+		Name: annotations.OnDelete, Author: User, Builtin: annotations.Auto,
+		Meaning: "When the term of a deleted Pod ends, see below.",
+		Values: []string{
+			annotations.Auto, annotations.OnDeleteRetire, annotations.OnDeleteStepDown, annotations.OnDeleteDrain,
+		},
+	},
+	{
+		Name: annotations.Command, Author: User, Default: "–",
+		Meaning: "With `on-loss: exec`: the `command` of an app container that has none, see below.",
+		Allowed: "a JSON array of strings, or plain words", check: checkCommand, maxLength: maxCommand,
 	},
 	{
 		Name: annotations.Wait, Author: User, Builtin: annotations.WaitForever,
@@ -129,6 +142,11 @@ var table = []Key{
 		Name: annotations.Paused, Author: Live, Default: "`\"false\"`",
 		Meaning: "While it is `\"true\"`, the Pod does not contend. An active Pod hands over.",
 		Values:  []string{annotations.True, annotations.False},
+	},
+	{
+		Name: annotations.Copy, Author: Live, Default: "`standby` in a copy",
+		Meaning: "A copy of a Pod, as from `kubectl debug --copy-to`, is paused until you set `contend`.",
+		Values:  []string{annotations.CopyStandby, annotations.CopyContend},
 	},
 	{Name: annotations.Injected, Author: Podlease, Label: true, Meaning: "`\"true\"` on every Pod with a sidecar."},
 	{

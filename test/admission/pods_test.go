@@ -371,12 +371,29 @@ var _ = Describe("A workload", func() {
 	It("gets a warning for a typo and for an annotation in the wrong place", func(ctx SpecContext) {
 		c, w := withWarnings()
 		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: selector, Template: template("lokc", "x")}}
-		d.Name, d.Annotations = "x", map[string]string{"podlease.io/inject": "true"}
+		d.Name, d.Annotations = "x", map[string]string{"podlease.io/on-loss": "exec"}
 		_, err := c.AppsV1().Deployments(namespace(ctx)).Create(ctx, d, metav1.CreateOptions{})
 		Expect(err).NotTo(HaveOccurred())
 		Expect(w.String()).To(And(
 			ContainSubstring("did you mean podlease.io/lock?"),
 			ContainSubstring("put it under spec.template.metadata.annotations")))
+	})
+
+	It("gets the hint about its Service once, with on-loss: exec", func(ctx SpecContext) {
+		c, w := withWarnings()
+		deployments := c.AppsV1().Deployments(namespace(ctx))
+		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{
+			Selector: selector, Template: template("on-loss", "exec", "command", "/start"),
+		}}
+		app := &d.Spec.Template.Spec.Containers[0]
+		d.Name, app.Command, app.Ports = "x", nil, []corev1.ContainerPort{{ContainerPort: 8080}}
+		d, err := deployments.Create(ctx, d, metav1.CreateOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		Expect(w.String()).To(And(ContainSubstring("podlease.io/role: active"), ContainSubstring("minReadySeconds: 10")))
+		w.Reset()
+		d.Spec.MinReadySeconds = 10
+		Expect(deployments.Update(ctx, d, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
+		Expect(w.String()).To(BeEmpty())
 	})
 
 	It("has one lock for all runs of a CronJob", func(ctx SpecContext) {

@@ -2,7 +2,6 @@ package injection
 
 import (
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -10,53 +9,8 @@ import (
 	"github.com/podlease/podlease/internal/annotations"
 )
 
-// defaultContainer is the annotation that names kubectl's default container.
-const defaultContainer = "kubectl.kubernetes.io/default-container"
-
 // mirrorPod marks the API server's copy of a static Pod. The kubelet ignores changes to this copy.
 const mirrorPod = "kubernetes.io/config.mirror"
-
-// injectedContainers are the names of well-known sidecars, which are never the app.
-var injectedContainers = []string{
-	"istio-proxy", "linkerd-proxy", "daprd", "kuma-sidecar", "consul-dataplane", "envoy-sidecar", "vault-agent",
-}
-
-// chooseApp finds the container to which app-health and on-loss apply.
-func (i *injector) chooseApp() {
-	if name := i.set.AppContainer; name != "" {
-		if i.app = i.container(name); i.app == nil {
-			i.errs = append(i.errs, field.NotSupported(annotationPath(annotations.AppContainer), name,
-				i.containerNames()))
-		}
-		return
-	}
-	if i.app = i.container(i.pod.Annotations[defaultContainer]); i.app != nil {
-		return
-	}
-	for n := range i.pod.Spec.Containers {
-		if c := &i.pod.Spec.Containers[n]; !slices.Contains(injectedContainers, c.Name) {
-			i.app = c
-			return
-		}
-	}
-}
-
-func (i *injector) container(name string) *corev1.Container {
-	for n := range i.pod.Spec.Containers {
-		if c := &i.pod.Spec.Containers[n]; c.Name == name {
-			return c
-		}
-	}
-	return nil
-}
-
-func (i *injector) containerNames() []string {
-	var out []string
-	for _, c := range i.pod.Spec.Containers {
-		out = append(out, c.Name)
-	}
-	return out
-}
 
 // checkPod refuses Pods in which the sidecar cannot work.
 func (i *injector) checkPod() {
@@ -91,7 +45,7 @@ func isWindows(spec *corev1.PodSpec) bool {
 // checkNames refuses a Pod if one of its own containers has a name that podlease uses. The status
 // annotation shows that an earlier call added the container.
 func (i *injector) checkNames(spec *field.Path) {
-	if i.container(ContainerName) != nil {
+	if containerOf(i.pod, ContainerName) != nil {
 		i.refuse(spec.Child("containers").Key(ContainerName), ContainerName, "podlease uses this name: rename the container")
 	}
 	if _, injected := i.pod.Annotations[annotations.Status]; injected {

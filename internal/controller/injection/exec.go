@@ -42,15 +42,9 @@ func (i *injector) wrapCommand() {
 	if i.app == nil {
 		return
 	}
-	command := i.app.Command
-	if len(command) > 0 && command[0] == toolPath {
-		command = command[slices.Index(command, "--")+1:]
-	}
+	command := i.appCommand()
 	if len(command) == 0 {
-		i.errs = append(i.errs, field.Required(i.appPath().Child("command"), fmt.Sprintf(
-			`%s: %q runs the container's command under podlease, and podlease does not know the image's command: `+
-				`add command: ["/path/of/the/program"]`,
-			annotations.OnLoss, annotations.OnLossExec)))
+		i.errs = append(i.errs, i.missingCommand())
 		return
 	}
 	if i.checkNoHealth(); len(i.errs) > 0 {
@@ -68,6 +62,36 @@ func (i *injector) wrapCommand() {
 			annotations.OnLoss, annotations.OnLossExec, i.app.Name))
 	}
 	i.reason("command of container %s runs under podlease exec", i.app.Name)
+}
+
+// appCommand returns the container's own command, or else that of podlease.io/command.
+func (i *injector) appCommand() []string {
+	own, annotated := i.app.Command, i.set.Command()
+	if len(own) > 0 && own[0] == toolPath {
+		own = own[slices.Index(own, "--")+1:]
+	}
+	if len(own) == 0 {
+		return annotated
+	}
+	if len(annotated) > 0 && !slices.Equal(own, annotated) {
+		i.warnings = append(i.warnings, fmt.Sprintf("%s has no effect, because container %q has its own command: "+
+			"remove it, or name the app in %s", annotations.Command, i.app.Name, annotations.AppContainer))
+	}
+	return own
+}
+
+// missingCommand names the parts of the image that make the command, because Kubernetes ignores
+// both Entrypoint and Cmd once a container has one.
+func (i *injector) missingCommand() *field.Error {
+	parts := "Entrypoint followed by its Cmd"
+	if len(i.app.Args) > 0 {
+		parts = "Entrypoint without its Cmd"
+	}
+	return field.Required(i.appPath().Child("command"), fmt.Sprintf(
+		`%s: %q runs the container's command under podlease, and podlease does not know the image's command: `+
+			`add command: ["/path/of/the/program"], or the annotation %s: '["/path/of/the/program"]'; `+
+			"use the image's %s, which `crane config %s` or `docker image inspect` shows",
+		annotations.OnLoss, annotations.OnLossExec, annotations.Command, parts, i.app.Image))
 }
 
 // checkNoHealth refuses a health address. The app does not run on a standby, so the check would

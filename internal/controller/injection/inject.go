@@ -65,12 +65,13 @@ type injector struct {
 	settings Settings
 	set      *podsettings.Set
 
-	lock     string
-	runID    string
-	app      *corev1.Container // the app container, in pod
-	reasons  []string
-	warnings []string
-	errs     field.ErrorList
+	lock         string
+	unstableName string // see Status
+	runID        string
+	app          *corev1.Container // the app container, in pod
+	reasons      []string
+	warnings     []string
+	errs         field.ErrorList
 }
 
 func (i *injector) run() Result {
@@ -84,6 +85,7 @@ func (i *injector) run() Result {
 	if len(i.errs) > 0 {
 		return Result{Warnings: i.warnings, Refusal: refusal(i.errs)}
 	}
+	i.markCopy()
 	i.addContainers()
 	i.addVolumes()
 	i.addURL()
@@ -102,9 +104,13 @@ func (i *injector) reason(format string, args ...any) {
 
 func (i *injector) chooseLock() {
 	if i.lock = i.set.Lock; i.lock != "" {
+		if earlier, _ := ReadStatus(i.pod.Annotations); earlier.Lock == i.lock {
+			i.unstableName = earlier.UnstableName
+		}
 		return
 	}
-	i.lock = LockName(i.pod, i.req)
+	i.lock, i.unstableName = LockName(i.pod, i.req), unstableName(i.pod, i.req)
+	i.warnings = append(i.warnings, texts(unstableLock(i.unstableName))...)
 	i.reason("lock %s: named after the Pod's owner", i.lock)
 	if key, _ := podsettings.Find(annotations.Lock); key.Check(i.lock) != nil {
 		i.errs = append(i.errs, field.Invalid(annotationPath(annotations.Lock), i.lock,
@@ -182,6 +188,10 @@ type Status struct {
 	Fencing string `json:"fencing"`
 	// App is the name of the app container.
 	App string `json:"app"`
+	// Pod is the Pod's name at admission, see [NameOf]. A copy of the Pod has another one.
+	Pod string `json:"pod,omitempty"`
+	// UnstableName is the object after which the lock is named, if its name may change.
+	UnstableName string `json:"unstableName,omitempty"`
 	// PriorityLimit is true if the sidecar follows podlease.io/priority-limit.
 	PriorityLimit bool `json:"priorityLimit,omitempty"`
 }
@@ -195,7 +205,7 @@ func ReadStatus(podAnnotations map[string]string) (s Status, ok bool) {
 
 func (i *injector) addMetadata() {
 	raw, err := json.Marshal(Status{
-		Version: i.settings.Version, Image: i.settings.Image,
+		Version: i.settings.Version, Image: i.settings.Image, Pod: NameOf(i.pod), UnstableName: i.unstableName,
 		Lock: i.lock, Quorum: i.set.Quorum, Fencing: i.set.Fencing, App: i.appName(),
 	})
 	if err != nil {

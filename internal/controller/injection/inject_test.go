@@ -85,7 +85,7 @@ func TestMetadata(t *testing.T) {
 	}
 	status, ok := injection.ReadStatus(r.Pod.Annotations)
 	want := injection.Status{Version: "1.0.0", Image: "example.com/podlease-sidecar:1", Lock: "shop/orders",
-		Quorum: "default", Fencing: "redis", App: "app"}
+		Quorum: "default", Fencing: "redis", App: "app", Pod: "orders-"}
 	if !ok || status != want {
 		t.Errorf("status %+v, want %+v", status, want)
 	}
@@ -318,7 +318,8 @@ func TestOnLossExec(t *testing.T) {
 	if len(inits) != 2 || inits[0].Name != "podlease-install" || inits[0].Image != "example.com/podlease:1" {
 		t.Errorf("init containers %+v", inits)
 	}
-	if c := sidecar(t, r.Pod); c.Lifecycle != nil || hasArg(c, "--native-sidecar") || !hasArg(c, "--require-command") {
+	if c := sidecar(t, r.Pod); c.Lifecycle.PreStop.Exec.Command[1] != "retire" ||
+		hasArg(c, "--native-sidecar") || !hasArg(c, "--require-command") {
 		t.Error("the sidecar must wait for podlease exec: a drain would give the command only the stop budget, " +
 			"and the command may run after SIGTERM")
 	}

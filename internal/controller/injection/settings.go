@@ -25,6 +25,8 @@ type Settings struct {
 	Quorums map[string]Quorum
 	// Version is the version of podlease, for the status annotation.
 	Version string
+	// KubernetesMinor is the minor version of the API server, such as 30.
+	KubernetesMinor int
 }
 
 // Quorum is one set of Redis nodes.
@@ -51,6 +53,8 @@ type Request struct {
 	Namespace string
 	// CronJob is the name of the CronJob that owns the Pod's Job. It is empty if there is none.
 	CronJob string
+	// GeneratedJob means that a program has named the Pod's Job.
+	GeneratedJob bool
 	// ScheduledAt is the time for which a CronJob made the Job, as in the Job's annotation. It is
 	// empty if a user created the Job.
 	ScheduledAt string

@@ -99,20 +99,6 @@ func (i *injector) sidecar() corev1.Container {
 	return c
 }
 
-// lifecycle returns a hook that drains the sidecar when the Pod is deleted. The hook runs the
-// program itself, because the image has no shell, and the kubelet cannot reach the control port on
-// loopback.
-//
-// With podlease exec there is no hook. The command gets SIGTERM from the kubelet, and may act until
-// it ends. A drain would give it only the stop budget.
-func (i *injector) lifecycle() *corev1.Lifecycle {
-	if i.set.OnLoss == annotations.OnLossExec {
-		return nil
-	}
-	return &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: []string{program,
-		"drain"}}}}
-}
-
 // restartRules restart all containers, except after a clean shutdown of the sidecar (exit code 0)
 // or an error that a restart does not fix (2 and 3). A rule for exit code 42 alone would miss a
 // killed sidecar.
@@ -184,6 +170,7 @@ func (i *injector) env() []corev1.EnvVar {
 		fromField("POD_UID", "metadata.uid"),
 		{Name: "PODLEASE_LISTEN", Value: fmt.Sprintf(":%d", i.set.HTTPPort)},
 		{Name: "PODLEASE_CONTROL_LISTEN", Value: fmt.Sprintf("127.0.0.1:%d", i.set.HTTPPort+1)},
+		{Name: "PODLEASE_INJECTED", Value: annotations.True}, // an older sidecar would refuse the flag
 		{Name: "GOMEMLIMIT", Value: strconv.FormatInt(limit, 10)},
 	}
 }

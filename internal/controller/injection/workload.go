@@ -1,13 +1,14 @@
 package injection
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/annotations"
@@ -16,7 +17,9 @@ import (
 // Review has the warnings or the refusal for a user who applies a workload.
 type Review struct {
 	Warnings []string
-	Refusal  error
+	// Hints are about objects that the review cannot see, so they may not apply.
+	Hints   []string
+	Refusal error
 }
 
 // Workload has the parts of a Deployment, StatefulSet, DaemonSet, Job or CronJob that the review
@@ -28,11 +31,11 @@ type Workload struct {
 	// Template is the Pod template, and Path its path in the object.
 	Template corev1.PodTemplateSpec
 	Path     *field.Path
-	// Annotations are the workload's own. Settings have no effect there.
-	Annotations map[string]string
 	// Selector is the workload's own.
 	Selector *metav1.LabelSelector
 
+	outside     []map[string]string // the annotations outside the Pod template
+	generated   bool
 	job         *batchv1.Job
 	jobSpec     *batchv1.JobSpec // also of a CronJob
 	replicas    int32
@@ -59,7 +62,7 @@ func AsWorkload(object any) (w Workload, ok bool) {
 	case *batchv1.CronJob:
 		w = workload("CronJob", o, o.Spec.JobTemplate.Spec.Template,
 			field.NewPath("spec", "jobTemplate", "spec", "template"))
-		w.jobSpec = &o.Spec.JobTemplate.Spec
+		w.jobSpec, w.outside = &o.Spec.JobTemplate.Spec, append(w.outside, o.Spec.JobTemplate.Annotations)
 	default:
 		return Workload{}, false
 	}
@@ -69,7 +72,7 @@ func AsWorkload(object any) (w Workload, ok bool) {
 func workload(kind string, o metav1.Object, template corev1.PodTemplateSpec, path *field.Path) Workload {
 	return Workload{
 		Kind: kind, Namespace: o.GetNamespace(), Name: o.GetName(),
-		Template: template, Path: path, Annotations: o.GetAnnotations(),
+		Template: template, Path: path, outside: []map[string]string{o.GetAnnotations()}, generated: generated(o),
 	}
 }
 
@@ -83,42 +86,34 @@ func replicas(n *int32) int32 {
 // CheckWorkload injects the sidecar into a trial Pod of the workload, and checks the workload's
 // strategy, selector and annotations.
 func CheckWorkload(w Workload, settings Settings) Review {
-	misplaced := w.misplaced()
-	req := Request{Namespace: w.Namespace}
-	if w.job != nil {
-		req = req.WithJob(w.job)
+	result := Inject(w.pod(), w.request(), settings)
+	cluster := Cluster{Minor: settings.KubernetesMinor, RoleLabel: settings.RoleLabel}
+	review := Review{Warnings: texts(w.Findings(cluster))}
+	for _, warning := range result.Warnings {
+		if !slices.Contains(review.Warnings, warning) {
+			review.Warnings = append(review.Warnings, warning)
+		}
 	}
-	result := Inject(w.pod(), req, settings)
-	review := Review{Warnings: append(misplaced, result.Warnings...), Refusal: result.Refusal}
 	if result.Refusal != nil {
 		review.Refusal = fmt.Errorf("%s: %w", w.Path, result.Refusal)
-		return review
 	}
 	if result.Pod == nil {
 		return review
 	}
-	review.Warnings = append(review.Warnings, w.selectorWarnings(settings)...)
 	review.Warnings = append(review.Warnings, w.healthWarnings(result)...)
-	warning, refused := w.checkReadiness()
-	if warning != "" {
-		review.Warnings = append(review.Warnings, warning)
-	}
-	if refused == nil {
-		refused = w.checkRun()
-	}
-	if refused != nil {
+	review.Hints = texts(w.serviceHints(cluster))
+	if refused := cmp.Or(w.checkReadiness(), w.checkRun()); refused != nil {
 		review.Refusal = fmt.Errorf("podlease: %w", refused)
 	}
 	return review
 }
 
-// misplaced warns about settings on the workload itself, which have no effect (istio/istio#3664).
-func (w Workload) misplaced() []string {
-	if _, ok := w.Annotations[annotations.Inject]; !ok {
-		return nil
+func (w Workload) request() Request {
+	req := Request{Namespace: w.Namespace}
+	if w.job != nil {
+		return req.WithJob(w.job)
 	}
-	return []string{fmt.Sprintf("%s has no effect on the %s itself: put it under %s.metadata.annotations",
-		annotations.Inject, w.Kind, w.Path)}
+	return req
 }
 
 // pod returns a Pod as the workload's controller would create it.
@@ -131,21 +126,6 @@ func (w Workload) pod() *corev1.Pod {
 	pod := &corev1.Pod{ObjectMeta: *w.Template.ObjectMeta.DeepCopy(), Spec: *w.Template.Spec.DeepCopy()}
 	pod.Namespace, pod.OwnerReferences = w.Namespace, []metav1.OwnerReference{owner}
 	return pod
-}
-
-func (w Workload) selectorWarnings(settings Settings) []string {
-	role := settings.RoleLabel
-	if role == "" {
-		role = annotations.Role
-	}
-	if w.Selector == nil {
-		return nil
-	}
-	if _, ok := w.Selector.MatchLabels[role]; ok {
-		return []string{fmt.Sprintf("spec.selector uses %s, which changes when a Pod becomes active, so the %s "+
-			"would lose its Pods: remove the label from spec.selector", role, w.Kind)}
-	}
-	return nil
 }
 
 // healthWarnings warns if the sidecars cannot check whether the app works. It ignores Jobs, because
@@ -177,50 +157,4 @@ func (w Workload) checkRun() *field.Error {
 	}
 	return field.Invalid(w.Path.Child("metadata", "annotations").Key(annotations.RunID), run, fmt.Sprintf(
 		"only one of the Job's %d Pods would do its work: set completionMode to Indexed, or use one Pod", pods))
-}
-
-// checkReadiness refuses an update strategy if a rollout could never complete, because only the
-// active Pod is Ready.
-func (w Workload) checkReadiness() (warning string, refused *field.Error) {
-	readiness := w.Template.Annotations[annotations.Readiness]
-	if !gatesReadiness(readiness) || w.replicas <= 1 {
-		return "", nil
-	}
-	path := w.Path.Child("metadata", "annotations").Key(annotations.Readiness)
-	incomplete := fmt.Sprintf("%s: %q with %d replicas: an update replaces all Pods, but `kubectl rollout status` "+
-		"does not report that it is complete, because only one Pod is Ready",
-		annotations.Readiness, readiness, w.replicas)
-	switch {
-	case w.statefulSet != nil && w.statefulSet.PodManagementPolicy != appsv1.ParallelPodManagement:
-		return "", wrongReadiness(path, readiness,
-			"does not work with podManagementPolicy OrderedReady, because the StatefulSet would wait for its "+
-				"second Pod forever: set podManagementPolicy to Parallel, or use")
-	case w.statefulSet != nil:
-		return incomplete, nil
-	case w.deployment != nil && w.unavailable() < w.replicas-1:
-		return "", wrongReadiness(path, readiness, fmt.Sprintf(
-			"does not work with %d replicas and maxUnavailable %d, because an update would never end: "+
-				"use one replica, or a maxUnavailable of at least %d, or", w.replicas, w.unavailable(), w.replicas-1))
-	case w.deployment != nil:
-		return incomplete, nil
-	}
-	return "", nil
-}
-
-// unavailable returns how many Pods may be unavailable during an update. With Recreate, this is all
-// Pods.
-func (w Workload) unavailable() int32 {
-	strategy := w.deployment.Strategy
-	if strategy.Type == appsv1.RecreateDeploymentStrategyType {
-		return w.replicas
-	}
-	value := intstr.FromString("25%")
-	if strategy.RollingUpdate != nil && strategy.RollingUpdate.MaxUnavailable != nil {
-		value = *strategy.RollingUpdate.MaxUnavailable
-	}
-	n, err := intstr.GetScaledValueFromIntOrPercent(&value, int(w.replicas), false)
-	if err != nil {
-		return 0
-	}
-	return int32(n) //nolint:gosec // at most the number of replicas
 }

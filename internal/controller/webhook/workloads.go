@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/go-logr/logr"
 	admissionv1 "k8s.io/api/admission/v1"
@@ -34,14 +35,18 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	if err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: %w", err))
 	}
-	if now.Refusal == nil {
-		return admission.Allowed("").WithWarnings(now.Warnings...)
+	var before injection.Review
+	if req.Operation == admissionv1.Update && (now.Refusal != nil || len(now.Hints) > 0) {
+		before, _ = w.review(ctx, req.Kind.Kind, req.Namespace, req.OldObject.Raw) // empty after an error
 	}
-	if req.Operation == admissionv1.Update {
-		if before, err := w.review(ctx, req.Kind.Kind, req.Namespace, req.OldObject.Raw); err == nil &&
-			sameRefusal(before, now) {
-			return admission.Allowed("").WithWarnings(append(now.Warnings, now.Refusal.Error())...)
-		}
+	if !slices.Equal(before.Hints, now.Hints) { // a user cannot silence a hint, so it appears only once
+		now.Warnings = append(now.Warnings, now.Hints...)
+	}
+	switch {
+	case now.Refusal == nil:
+		return admission.Allowed("").WithWarnings(now.Warnings...)
+	case sameRefusal(before, now):
+		return admission.Allowed("").WithWarnings(append(now.Warnings, now.Refusal.Error())...)
 	}
 	w.Log.Info("workload refused", "kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name, "reason",
 		now.Refusal.Error())

@@ -52,6 +52,7 @@ type Config struct {
 	ServiceAccountDir string
 	Kubeconfig        string
 	PodinfoDir        string
+	Injected          bool
 	RoleLabel         string
 	ReadinessGate     bool
 	Fencing           string
@@ -131,6 +132,9 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 		Name: "podinfo-dir", Allowed: directoryAllowed,
 		Usage: "the directory of a downward-API volume with the files annotations and labels; " +
 			"the sidecar applies changed annotations and restores the role label",
+	})
+	f.Bool(&c.Injected, false, settings.Flag{
+		Name: "injected", Usage: "the webhook has added the sidecar: pause if --podinfo-dir shows that the Pod is a copy",
 	})
 	f.String(&c.RoleLabel, annotations.Role, settings.Flag{
 		Name: "role-label", Usage: "the key of the Pod's role label", Allowed: labelAllowed,

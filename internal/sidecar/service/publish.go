@@ -104,8 +104,9 @@ func (k *kubernetes) podinfo(opt *config.Config, candidate *election.Candidate, 
 		return nil
 	}
 	live := podstatus.NewSettings(candidate, opt.Priority, log)
+	copies := podstatus.CopyCheck{Injected: opt.Injected, Log: log}
 	return &podstatus.Watch{Dir: opt.PodinfoDir, Log: log, OnChange: func(p podstatus.Podinfo) {
-		live.Apply(p.Annotations)
+		live.Apply(copies.Annotations(p))
 		if k != nil {
 			k.publisher.Observe(p.Labels)
 		}

@@ -1,0 +1,40 @@
+package injection
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/annotations"
+)
+
+// lifecycle returns the hook through which the sidecar learns that the Pod is being deleted: SIGTERM
+// comes only after the app has ended. The hook runs the program itself, because the image has no
+// shell, and the kubelet cannot reach the control port on loopback.
+func (i *injector) lifecycle() *corev1.Lifecycle {
+	subcommand := map[string]string{
+		annotations.OnDeleteRetire:   "retire",
+		annotations.OnDeleteDrain:    "drain",
+		annotations.OnDeleteStepDown: "pause", // a step-down that lasts, and that a standby follows too
+	}[i.onDelete()]
+	return &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{
+		Exec: &corev1.ExecAction{Command: []string{program, subcommand}},
+	}}
+}
+
+// onDelete resolves auto. An app with a preStop hook still serves during the hook. A command under
+// podlease exec may act until it ends, and a drain would give it only the stop budget. Any other
+// app gets SIGTERM at once.
+func (i *injector) onDelete() string {
+	switch choice := i.set.Value(annotations.OnDelete); {
+	case choice != annotations.Auto:
+		return choice
+	case i.set.OnLoss == annotations.OnLossExec, slices.ContainsFunc(i.pod.Spec.Containers, delaysItsEnd):
+		return annotations.OnDeleteRetire
+	}
+	return annotations.OnDeleteDrain
+}
+
+func delaysItsEnd(c corev1.Container) bool {
+	return c.Lifecycle != nil && c.Lifecycle.PreStop != nil && !slices.Contains(injectedContainers, c.Name)
+}

@@ -1,0 +1,165 @@
+package injection
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/podsettings"
+)
+
+// Finding is a setting that podlease accepts, but that may not do what the user wants. The webhook
+// warns about it at apply, and doctor reports it.
+type Finding struct {
+	Kind            FindingKind
+	Problem, Remedy string
+}
+
+// FindingKind names the check that made a finding.
+type FindingKind string
+
+// The kinds of findings.
+const (
+	MisplacedSetting FindingKind = "misplaced-setting"
+	SelectorHasRole  FindingKind = "selector-has-role"
+	GuessedApp       FindingKind = "guessed-app"
+	UnstableLock     FindingKind = "unstable-lock"
+	ReachesStandbys  FindingKind = "service-reaches-standbys"
+	WaitTimesOut     FindingKind = "wait-times-out"
+	TrialGap         FindingKind = "trial-gap"
+	UpdateStalls     FindingKind = "update-stalls"
+)
+
+func (f Finding) String() string { return f.Problem + ": " + f.Remedy }
+
+func found(kind FindingKind, remedy, format string, args ...any) []Finding {
+	return []Finding{{Kind: kind, Problem: fmt.Sprintf(format, args...), Remedy: remedy}}
+}
+
+func texts(findings []Finding) []string {
+	var out []string
+	for _, f := range findings {
+		out = append(out, f.String())
+	}
+	return out
+}
+
+// Cluster has what the checks know about the cluster of a workload.
+type Cluster struct {
+	// Minor is the minor version of Kubernetes, such as 30, or 0 if it is unknown.
+	Minor int
+	// RoleLabel is the key of the role label; empty means the default.
+	RoleLabel string
+	// Services may be from any namespace. The webhook has none, because it has no right to read them.
+	Services []*corev1.Service
+}
+
+func (c Cluster) roleLabel() string { return cmp.Or(c.RoleLabel, annotations.Role) }
+
+// Findings checks a workload. It needs no settings of the installation.
+func (w Workload) Findings(c Cluster) []Finding {
+	meta := podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
+	if wanted, _ := podsettings.Wanted(meta); !wanted {
+		return w.misplaced()
+	}
+	return slices.Concat(w.misplaced(), w.selectorHasRole(c), guessedApp(w.pod()), w.unstableLock(),
+		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c))
+}
+
+// misplaced finds settings outside the Pod template, which have no effect (istio/istio#3664). It
+// accepts a setting that the template has too, because many charts annotate both.
+func (w Workload) misplaced() []Finding {
+	var keys []string
+	for _, k := range podsettings.Keys() {
+		differs := func(outside map[string]string) bool {
+			v, set := outside[k.Name]
+			return set && v != w.Template.Annotations[k.Name] && v != w.Template.Labels[k.Name]
+		}
+		if k.Author != podsettings.Podlease && slices.ContainsFunc(w.outside, differs) {
+			keys = append(keys, k.Name)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return found(MisplacedSetting, fmt.Sprintf("put it under %s.metadata.annotations", w.Path),
+		"%s has no effect on the %s itself", strings.Join(keys, ", "), w.Kind)
+}
+
+func (w Workload) selectorHasRole(c Cluster) []Finding {
+	if w.Selector == nil || w.Selector.MatchLabels[c.roleLabel()] == "" {
+		return nil
+	}
+	return found(SelectorHasRole, "remove the label from spec.selector",
+		"spec.selector uses %s, which changes when a Pod becomes active, so the %s would lose its Pods",
+		c.roleLabel(), w.Kind)
+}
+
+// reachesStandbys finds Services that send connections to standbys on which no command runs. It
+// ignores headless Services, which give each Pod a name.
+func (w Workload) reachesStandbys(c Cluster) []Finding {
+	if !w.standbysAreReadyAndIdle() {
+		return nil
+	}
+	var out []Finding
+	for _, s := range c.Services {
+		if w.selectedBy(s, c) && s.Spec.Selector[c.roleLabel()] == "" && s.Spec.ClusterIP != corev1.ClusterIPNone &&
+			slices.ContainsFunc(s.Spec.Ports, w.mayReachApp) {
+			out = append(out, standbysRefuse("Service "+s.Name, c)...)
+		}
+	}
+	return out
+}
+
+func standbysRefuse(service string, c Cluster) []Finding {
+	return found(ReachesStandbys, fmt.Sprintf("its selector needs %s: %s", c.roleLabel(), annotations.RoleActive),
+		"with %s: %q, standbys are Ready but refuse the connections of %s",
+		annotations.OnLoss, annotations.OnLossExec, service)
+}
+
+// serviceHints says what the workload's Services need, for a caller that cannot see them. At the
+// first apply, they often do not exist yet.
+func (w Workload) serviceHints(c Cluster) []Finding {
+	if !w.standbysAreReadyAndIdle() || !w.listens() {
+		return nil
+	}
+	return standbysRefuse("any Service that selects all Pods", c)
+}
+
+// listens reports whether the app has a port.
+func (w Workload) listens() bool {
+	c, _ := appOf(w.pod())
+	return c != nil && (len(c.Ports) > 0 || c.ReadinessProbe != nil && c.ReadinessProbe.Exec == nil)
+}
+
+func (w Workload) standbysAreReadyAndIdle() bool {
+	set := w.Template.Annotations
+	return w.jobSpec == nil && set[annotations.OnLoss] == annotations.OnLossExec &&
+		!gatesReadiness(set[annotations.Readiness])
+}
+
+// selectedBy reports whether the Service selects the workload's active Pod.
+func (w Workload) selectedBy(s *corev1.Service, c Cluster) bool {
+	active := labels.Merge(w.Template.Labels, labels.Set{c.roleLabel(): annotations.RoleActive})
+	return s.Namespace == w.Namespace && len(s.Spec.Selector) > 0 &&
+		labels.SelectorFromSet(s.Spec.Selector).Matches(active)
+}
+
+// mayReachApp reports false for a port of the sidecar or of another container, such as for metrics.
+func (w Workload) mayReachApp(port corev1.ServicePort) bool {
+	target := port.TargetPort.String()
+	if target == PortName || target == podsettings.ValueIn(w.Template.Annotations, annotations.HTTPPort) {
+		return false
+	}
+	app, _ := appOf(w.pod())
+	return app != nil && !slices.ContainsFunc(w.Template.Spec.Containers, func(c corev1.Container) bool {
+		return c.Name != app.Name && slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool {
+			return p.Name == target || p.ContainerPort == port.TargetPort.IntVal
+		})
+	})
+}
