@@ -32,7 +32,7 @@ serviceAccount:
 podAnnotations: {}
 # -- Labels of the controller's Pods.
 podLabels: {}
-# -- Requests and limits of the controller. They were enough for 2000 sidecars among 20 000 Pods.
+# -- Requests and limits of the controller. docs/performance.md says how many sidecars they serve.
 resources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 128Mi}
@@ -157,7 +157,7 @@ quorumDefaults:
     minReadySeconds: 35
     # -- Place the Redis Pods of a quorum on different Kubernetes nodes: `soft` (if possible) or `hard` (always).
     antiAffinity: soft
-    # -- Keep the Redis Pods on `helm uninstall`, so that running workloads stay active.
+    # -- Keep the Redis Pods and their NetworkPolicy on `helm uninstall`, so that running workloads stay active.
     keep: true
     # -- Requests and limits of each Redis Pod. The memory limit decides how many sidecars a node can serve: 128Mi are enough for 280.
     resources:
@@ -187,7 +187,7 @@ rbac:
   manage: true
 
 admissionPolicy:
-  # -- Install the ValidatingAdmissionPolicies. They limit what a stolen token of a sidecar or of the controller can do, and who can change the role label.
+  # -- Install the ValidatingAdmissionPolicies. They limit what a stolen token of a sidecar or of the controller can do, and who can change the role label. After an uninstall, they refuse new Pods that ask for the sidecar.
   enabled: true
 
 networkPolicy:

@@ -38,8 +38,8 @@ func specsOfTenants(shop workload) {
 			newNamespace(ctx, payments.namespace)
 			DeferCleanup(func(ctx context.Context) {
 				install(ctx)
-				kubectl(ctx, "--namespace", system, "delete", "--ignore-not-found", "statefulset,service,poddisruptionbudget",
-					"podlease-redis-payments")
+				kubectl(ctx, "--namespace", system, "delete", "--ignore-not-found",
+					"statefulset,service,poddisruptionbudget,networkpolicy", "podlease-redis-payments")
 			})
 			v := shop.watch(ctx)
 			run := v.active(ctx)

@@ -132,17 +132,13 @@ func specsOfUpgradeAndUninstall(shop workload) {
 		install(ctx)
 	}, SpecTimeout(8*time.Minute))
 
-	It("leaves workloads active when it is uninstalled, and does not block deletions", smoke, func(ctx context.Context) {
+	It("leaves workloads active when it is uninstalled, and blocks only new Pods", smoke, func(ctx context.Context) {
 		v := shop.watch(ctx)
 		run := v.active(ctx)
 		helm(ctx, "uninstall", "podlease", "--wait")
-		for _, kind := range []string{
-			"mutatingwebhookconfigurations", "validatingwebhookconfigurations", "validatingadmissionpolicies",
-			"validatingadmissionpolicybindings",
-		} {
-			Expect(kubectl(ctx, "get", kind, "--selector", "app.kubernetes.io/part-of=podlease", "--output", "name")).
-				To(BeEmpty())
-		}
+		Expect(kubectl(ctx, "get", "mutatingwebhookconfigurations,validatingwebhookconfigurations",
+			"--selector", "app.kubernetes.io/part-of=podlease", "--output", "name")).To(BeEmpty())
+		expectNoNewPod(ctx, shop)
 		sleep(ctx, ttl+ttl/10) // without renewals, the lease expires in this time
 		v.expectSameTerm(run)
 		v.waitPublished(ctx, run)
@@ -162,6 +158,16 @@ func specsOfUpgradeAndUninstall(shop workload) {
 			Expect(apierrors.IsNotFound(err)).To(BeTrue(), name)
 		}
 	}, SpecTimeout(3*timeout))
+}
+
+// expectNoNewPod scales a workload from three Pods to four, and expects that the API server refuses
+// the new one because podlease is not installed.
+func expectNoNewPod(ctx context.Context, w workload) {
+	GinkgoHelper()
+	w.kubectl(ctx, "scale", "deployment", w.name, "--replicas=4")
+	Eventually(func() string { return w.kubectl(ctx, "get", "events", "--field-selector=reason=FailedCreate") }).
+		WithContext(ctx).WithTimeout(timeout).WithPolling(time.Second).Should(ContainSubstring("install podlease again"))
+	Expect(w.pods(ctx)).To(HaveLen(3))
 }
 
 // streamOfPods creates injected Pods in dry runs, until end is called. end returns the number of

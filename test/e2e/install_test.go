@@ -56,7 +56,8 @@ func uninstall(ctx context.Context) {
 	GinkgoHelper()
 	helm(ctx, "uninstall", "podlease", "--ignore-not-found")
 	kubectl(ctx, "delete", "namespace", system, "--ignore-not-found")
-	kubectl(ctx, "delete", "clusterrole", "podlease-sidecar", "podlease-sidecar-leases", "--ignore-not-found")
+	kubectl(ctx, "delete", "clusterrole,validatingadmissionpolicybinding,validatingadmissionpolicy",
+		"--selector=app.kubernetes.io/part-of=podlease")
 }
 
 // rolledOut waits until an update of the release's objects is complete.

@@ -83,7 +83,7 @@ app.kubernetes.io/component: controller
 {{- range $name, $given := .Values.quorums -}}
 {{- $q := mergeOverwrite (deepCopy $.Values.quorumDefaults) (deepCopy ($given | default dict)) -}}
 {{- $enabled := get $q.deploy "enabled" -}}
-{{- if kindIs "invalid" $enabled -}}
+{{- if not (kindIs "bool" $enabled) -}}
 {{- $enabled = and (eq $name "default") (not $q.nodes) -}}
 {{- end -}}
 {{- range $i, $node := $q.nodes -}}

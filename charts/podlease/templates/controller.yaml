@@ -1,3 +1,4 @@
+{{- include "podlease.upgradeValues" . -}}
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount

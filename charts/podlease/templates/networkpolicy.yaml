@@ -1,3 +1,4 @@
+{{- include "podlease.upgradeValues" . -}}
 {{- if .Values.networkPolicy.enabled }}
 # The address of the API server is unknown, so the webhook is open to every client. Outgoing connections are
 # not limited, because the controller needs the API server, DNS and the Redis nodes.
@@ -30,6 +31,10 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "podlease.labels" $ | nindent 4 }}
+  {{- if $q.deploy.keep }}
+  annotations:
+    helm.sh/resource-policy: keep # like the Redis Pods
+  {{- end }}
 spec:
   podSelector:
     matchLabels:

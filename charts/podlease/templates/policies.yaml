@@ -1,3 +1,4 @@
+{{- include "podlease.upgradeValues" . -}}
 {{- if .Values.admissionPolicy.enabled }}
 # Lets the token of a sidecar change only the role of its own Pod. A policy cannot see which role allowed a
 # request. It therefore applies to callers that have the right "publish" and may not update Pods.
@@ -7,6 +8,8 @@ metadata:
   name: podlease-sidecar
   labels:
     {{- include "podlease.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep # like the ClusterRole that it limits
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -65,6 +68,8 @@ metadata:
   name: podlease-sidecar
   labels:
     {{- include "podlease.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep # like the ClusterRole that it limits
 spec:
   policyName: podlease-sidecar
   validationActions: [Deny]
@@ -116,6 +121,8 @@ metadata:
   name: podlease-leases
   labels:
     {{- include "podlease.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep # like the ClusterRole that it limits
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -143,6 +150,8 @@ metadata:
   name: podlease-leases
   labels:
     {{- include "podlease.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep # like the ClusterRole that it limits
 spec:
   policyName: podlease-leases
   validationActions: [Deny]

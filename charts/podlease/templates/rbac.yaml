@@ -1,3 +1,4 @@
+{{- include "podlease.upgradeValues" . -}}
 {{- $copies := include "podlease.copies" . | fromJsonArray }}
 {{- $copying := include "podlease.copying" . }}
 # The rights of a sidecar: it writes its role on its own Pod, and records events. The controller

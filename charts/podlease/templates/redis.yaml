@@ -1,3 +1,4 @@
+{{- include "podlease.upgradeValues" . -}}
 {{- range $name, $q := include "podlease.quorums" . | fromJson }}
 {{- if $q.deploy.enabled }}
 {{- $keep := ternary (dict "helm.sh/resource-policy" "keep") (dict) $q.deploy.keep }}

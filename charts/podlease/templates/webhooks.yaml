@@ -1,3 +1,4 @@
+{{- include "podlease.upgradeValues" . -}}
 # The controller writes the certificate authority (caBundle), unless the value webhook.certificate.caBundle
 # is set.
 apiVersion: admissionregistration.k8s.io/v1
@@ -47,10 +48,7 @@ webhooks:
     expression: >-
       object.metadata.?annotations.orValue({}).exists(k, k.startsWith('podlease.io/')) ||
       object.metadata.?labels.orValue({}).exists(k, k.startsWith('podlease.io/'))
-  - name: not-declined
-    expression: >-
-      object.metadata.?annotations[?'podlease.io/inject'].orValue('') != 'false' &&
-      object.metadata.?labels[?'podlease.io/inject'].orValue('') != 'false'
+  {{- include "podlease.notDeclined" . | nindent 2 }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration

@@ -1,3 +1,4 @@
+{{- include "podlease.upgradeValues" . -}}
 {{- if .Values.tests.enabled }}
 # The controller adds the sidecar to this Pod. The Pod succeeds as soon as it is active.
 apiVersion: v1
@@ -12,6 +13,7 @@ metadata:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     podlease.io/inject: "true"
+    podlease.io/lock: {{ .Release.Namespace }}/{{ include "podlease.fullname" . }}-test
 spec:
   restartPolicy: Never
   activeDeadlineSeconds: 180

@@ -1,0 +1,48 @@
+{{- include "podlease.upgradeValues" . -}}
+{{- if include "podlease.sidecarRequired" . }}
+# Refuses a new Pod that asks for the sidecar and has not got it, as after an uninstall. Without the sidecar,
+# the Pod would work beside the active one.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: podlease-required
+  labels:
+    {{- include "podlease.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+    namespaceSelector: {{ include "podlease.replaceableSelector" .Values.webhook.namespaceSelector }}
+    objectSelector: {{ include "podlease.replaceableSelector" .Values.webhook.objectSelector }}
+  matchConditions:
+  - name: asks-for-the-sidecar
+    expression: >-
+      object.metadata.?annotations[?'podlease.io/inject'].hasValue() ||
+      object.metadata.?labels[?'podlease.io/inject'].hasValue()
+  {{- include "podlease.notDeclined" . | nindent 2 }}
+  validations:
+  - expression: object.spec.?initContainers.orValue([]).exists(c, c.name == 'podlease')
+    reason: Forbidden
+    message: >-
+      the Pod has podlease.io/inject, but no webhook added the sidecar, so it could work beside the active Pod:
+      install podlease again, or remove podlease.io/inject from the Pod template, or allow all such Pods with
+      "kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy podlease-required"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: podlease-required
+  labels:
+    {{- include "podlease.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  policyName: podlease-required
+  validationActions: [Deny]
+{{- end }}

@@ -1,0 +1,210 @@
+package chart_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/testkit/controlplane"
+	"github.com/podlease/podlease/internal/testkit/kubetest"
+	"github.com/podlease/podlease/internal/testkit/release"
+
+	. "github.com/onsi/gomega"
+)
+
+// keptPolicies are the kinds of policies that an uninstall may keep.
+const keptPolicies = "validatingadmissionpolicy,validatingadmissionpolicybinding,networkpolicy"
+
+// Helm installs, upgrades, rolls back and uninstalls the chart on a real API server. No Pod runs.
+func TestLifeOfARelease(t *testing.T) {
+	server, err := controlplane.Start(t.Context())
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	t.Cleanup(func() { _ = server.Close() })
+	admin, err := server.Admin()
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	put(t, kubeconfig, server.Kubeconfig("token: "+server.AdminConfig().BearerToken))
+	t.Setenv("KUBECONFIG", kubeconfig)
+
+	for name, story := range map[string]func(installation){
+		"after an uninstall, only new Pods that lack their sidecar are refused": refusesUnguardedPods,
+		"the refusal has the selectors of the last installation":                followsSelectors,
+		"failurePolicy=Ignore turns the refusal off":                            followsFailurePolicy,
+		"an upgrade can turn the kept policies off":                             turnsPoliciesOff,
+		"the refusal survives a rollback":                                       survivesRollback,
+		"an upgrade reuses the values of the first release":                     reusesFirstValues,
+	} {
+		t.Run(name, func(t *testing.T) {
+			i := installation{NewWithT(t), t, admin}
+			i.SetDefaultEventuallyTimeout(time.Minute)
+			i.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
+			defer i.removeAll()
+			story(i)
+		})
+	}
+}
+
+func refusesUnguardedPods(i installation) {
+	running, err := i.admin.CoreV1().Pods("default").Create(i.t.Context(), podWith("true", ""), metav1.CreateOptions{})
+	i.Expect(err).NotTo(HaveOccurred())
+	i.install(chart)
+	i.helm("uninstall", "podlease")
+	i.Expect(i.policies()).To(ConsistOf("podlease-required", "podlease-sidecar", "podlease-leases",
+		"podlease-required", "podlease-sidecar", "podlease-leases", "podlease-redis-default"))
+
+	i.refuses(podWith("true", ""), podWith("", "true"), podWith("yes", ""))
+	guarded, byHand := podWith("true", ""), podWith("", "")
+	guarded.Spec.InitContainers = []corev1.Container{{Name: injection.ContainerName, Image: "sidecar"}}
+	byHand.Labels[annotations.Role] = annotations.RoleStandby
+	i.admits(guarded, byHand, podWith("", ""), podWith("false", "true"), podWith("true", "false"))
+	i.Expect(kubetest.PatchPod(i.t.Context(), i.admin, running, `{"metadata":{"labels":{"a":"b"}}}`)).To(Succeed())
+	i.kubectl("delete", "pod", "--namespace=default", running.Name)
+
+	_, advice, _ := strings.Cut(i.create(podWith("true", "")).Error(), `"kubectl `)
+	i.kubectl(strings.Fields(strings.TrimSuffix(advice, `"`))...)
+	i.admits(podWith("true", ""))
+}
+
+func followsSelectors(i installation) {
+	selected, otherNamespace, otherLabels := podWith("true", ""), podWith("true", ""), podWith("true", "")
+	selected.Labels["team"], otherNamespace.Labels["team"] = "a", "a"
+	otherNamespace.Namespace = namespace
+	i.install(chart, "--set=webhook.objectSelector.matchLabels.team=a",
+		`--set=webhook.namespaceSelector.matchLabels.kubernetes\.io/metadata\.name=default`)
+	i.helm("uninstall", "podlease")
+	i.refuses(selected)
+	i.admits(otherNamespace, otherLabels)
+
+	i.install(chart)
+	i.helm("uninstall", "podlease")
+	i.refuses(selected, otherNamespace, otherLabels)
+}
+
+func followsFailurePolicy(i installation) {
+	i.install(chart)
+	i.helm("uninstall", "podlease")
+	i.refuses(podWith("true", ""))
+	i.install(chart, "--set=webhook.failurePolicy=Ignore")
+	i.removeWebhook()
+	i.admits(podWith("true", ""))
+	i.install(chart, "--reset-values")
+	i.removeWebhook()
+	i.refuses(podWith("true", ""))
+	i.helm("rollback", "podlease")
+	i.removeWebhook()
+	i.admits(podWith("true", ""))
+}
+
+func turnsPoliciesOff(i installation) {
+	const off = "--set=admissionPolicy.enabled=false,networkPolicy.enabled=false"
+	i.install(chart)
+	i.install(chart, off)
+	i.Expect(i.kubectl("get", "validatingadmissionpolicy,networkpolicy",
+		`--output=jsonpath={..resources[*]} {..podSelector.matchLabels.app\.kubernetes\.io/component}`)).
+		To(HaveEach("turned-off"))
+	i.install(chart, off)
+	i.Expect(i.policies()).To(BeEmpty())
+}
+
+func survivesRollback(i installation) {
+	i.install(releasedChart(i.t, release.Last()))
+	i.install(chart, "--reuse-values")
+	i.helm("rollback", "podlease")
+	i.install(chart)
+	i.helm("rollback", "podlease")
+	i.helm("uninstall", "podlease")
+	i.refuses(podWith("true", ""))
+}
+
+func reusesFirstValues(i installation) {
+	i.install(releasedChart(i.t, firstRelease), "--set=controller.replicas=3,controller.image.tag=old")
+	i.install(chart, "--reuse-values", "--set=image.tag=new")
+	i.install(chart, "--reuse-values")
+	i.Expect(i.kubectl("get", "deployment", "--output=jsonpath={..spec.replicas} {..image}")).
+		To(HaveExactElements("3", "ghcr.io/podlease/podlease-controller:new"))
+}
+
+// installation is the release "podlease" on the API server of KUBECONFIG.
+type installation struct {
+	*WithT
+	t     *testing.T
+	admin kubernetes.Interface
+}
+
+// words runs a tool in the namespace of the release, and returns the words of its output.
+func (i installation) words(tool string, args []string) []string {
+	i.t.Helper()
+	out, err := run(i.t, tool, slices.Concat([]string{"--namespace", namespace}, args)...)
+	i.Expect(err).NotTo(HaveOccurred())
+	return strings.Fields(string(out))
+}
+
+func (i installation) helm(args ...string) { i.words("helm", args) }
+
+func (i installation) kubectl(args ...string) []string { return i.words("kubectl", args) }
+
+func (i installation) install(path string, flags ...string) {
+	i.helm(append([]string{
+		"upgrade", "--install", "podlease", path, "--create-namespace", "--disable-openapi-validation",
+	}, flags...)...)
+}
+
+// removeWebhook leaves the decision about new Pods to the policies.
+func (i installation) removeWebhook() {
+	i.kubectl("delete", "mutatingwebhookconfiguration", "podlease")
+}
+
+func (i installation) policies() []string {
+	return i.kubectl("get", keptPolicies, "--output=jsonpath={.items[*].metadata.name}")
+}
+
+func (i installation) removeAll() {
+	i.helm("uninstall", "podlease", "--ignore-not-found")
+	i.kubectl("delete", keptPolicies+",clusterrole,statefulset,service", "--wait=false",
+		"--selector=app.kubernetes.io/part-of=podlease")
+	i.admits(podWith("true", ""))
+}
+
+func (i installation) create(pod *corev1.Pod) error {
+	dryRun := metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}
+	_, err := i.admin.CoreV1().Pods(pod.Namespace).Create(i.t.Context(), pod, dryRun)
+	return err
+}
+
+func (i installation) refuses(pods ...*corev1.Pod) {
+	i.t.Helper()
+	for n, pod := range pods {
+		i.Eventually(i.create).WithArguments(pod).Should(MatchError(ContainSubstring("install podlease again")), "Pod %d", n)
+	}
+}
+
+func (i installation) admits(pods ...*corev1.Pod) {
+	i.t.Helper()
+	for n, pod := range pods {
+		i.Eventually(i.create).WithArguments(pod).Should(Succeed(), "Pod %d", n)
+	}
+}
+
+// podWith returns a Pod with these values of podlease.io/inject. It omits an empty value.
+func podWith(annotation, label string) *corev1.Pod {
+	inject := func(value string) map[string]string {
+		if value == "" {
+			return map[string]string{}
+		}
+		return map[string]string{annotations.Inject: value}
+	}
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default", GenerateName: "app-", Annotations: inject(annotation), Labels: inject(label),
+		},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}}},
+	}
+}
