@@ -80,6 +80,9 @@ func (g *generator) target() target {
 
 func (g *generator) fault() fault {
 	all, total := faults(), 0
+	if g.set.journal != "" {
+		all = append(all, commandFaults()...)
+	}
 	for _, f := range all {
 		total += f.weight
 	}

@@ -7,6 +7,7 @@ package faults_test
 
 import (
 	"flag"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ var (
 	figuresFile = flag.String("faults.counted", "", "append the measured values to this file")
 )
 
-var program sidecartest.Program
+var program, execProgram sidecartest.Program
 
 func TestFaults(t *testing.T) {
 	RegisterFailHandler(Fail)
@@ -36,9 +37,10 @@ func TestFaults(t *testing.T) {
 }
 
 var _ = SynchronizedBeforeSuite(func() []byte {
-	return []byte(sidecartest.Build(GinkgoTB()))
+	return []byte(sidecartest.Build(GinkgoTB()) + "\n" + sidecartest.BuildExec(GinkgoTB()))
 }, func(built []byte) {
 	SetDefaultEventuallyTimeout(behaviour.Timeout)
 	SetDefaultEventuallyPollingInterval(5 * time.Millisecond)
-	program = sidecartest.Program(built)
+	sidecar, exec, _ := strings.Cut(string(built), "\n")
+	program, execProgram = sidecartest.Program(sidecar), sidecartest.Program(exec)
 })

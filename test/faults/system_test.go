@@ -10,6 +10,7 @@ import (
 
 	"github.com/podlease/podlease/internal/boottime"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/exectest"
 	"github.com/podlease/podlease/internal/testkit/link"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -30,7 +31,9 @@ const (
 type settings struct {
 	nodes, candidates int
 	ttl, quarantine   time.Duration
-	unchecked         bool // storage does not compare tokens
+	unchecked         bool             // storage does not compare tokens
+	journal           exectest.Journal // if set, each candidate has a command that writes to it
+	args              []string         // more flags of the sidecars
 }
 
 // timings returns flags with the longest node timeout that the sidecar accepts, because the machine
@@ -55,6 +58,7 @@ type system struct {
 // slot is an identity. One candidate at a time has it.
 type slot struct {
 	identity string
+	guard    *guard // nil without settings.journal
 
 	mu      sync.Mutex
 	sidecar *sidecartest.Sidecar // nil if no candidate runs
@@ -91,11 +95,12 @@ func newSystem(set settings) *system {
 			Args:  append(set.timings(), "--username="+user, "--password-file="+file),
 		},
 	}
+	sys.Args = append(sys.Args, set.args...)
 	DeferCleanup(sys.reportTimeline)
 	sys.Start(0)
 	for i := range set.candidates {
 		p := &slot{identity: string(rune('a' + i))}
-		p.put(sys.AddWithIdentity(p.identity))
+		sys.startIn(p)
 		sys.slots = append(sys.slots, p)
 	}
 	sys.storage = newStorage(set.unchecked)
@@ -178,6 +183,7 @@ func (sys *system) startIn(p *slot) {
 		sys.killIn(p)
 	}
 	p.put(sys.AddWithIdentity(p.identity))
+	sys.startGuard(p)
 }
 
 // schedule adds a task. runTasks runs it after d.
