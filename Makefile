@@ -89,6 +89,10 @@ test-chart: $(GOTESTSUM) $(HELM_UNITTEST) $(HELM_DOCS) ## Test the Helm chart, i
 	  diff -u charts/podlease/README.md - || \
 	  { echo "charts/podlease/README.md is not up to date: run make chart-readme" >&2; exit 1; }
 
+.PHONY: test-upgrade
+test-upgrade: $(GOTESTSUM) ## Check that all names of the releases still work, and run their sidecars beside new ones
+	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test upgrade
+
 .PHONY: sim
 sim: ## Simulate the lock from 2000 seeds, explore small systems, and break each rule on purpose
 	go test -count 1 -timeout 20m ./pkg/redlock -run 'TestSimulation|TestOtherWorlds|TestExploration|TestMutants' -v \

@@ -1,0 +1,137 @@
+// Package upgrade_test checks that everything that worked with a release still works. It takes
+// the expectations from the released commits: from their source, their programs and their chart.
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/tools/go/packages"
+
+	"github.com/podlease/podlease/internal/testkit/release"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+// timeout only ends a spec that hangs. With cold caches, the first spec compiles for minutes.
+const timeout = 15 * time.Minute
+
+func TestUpgrade(t *testing.T) {
+	RegisterFailHandler(Fail)
+	RunSpecs(t, "Upgrade")
+}
+
+// comparisons has one entry for each kind of name that users rely on.
+var comparisons = []struct {
+	kind   string
+	breaks func(ctx context.Context, old, now *version) []string
+}{
+	{"Go API", goAPIBreaks},
+	{"flags", flagBreaks},
+	{"routes", routeBreaks},
+	{"JSON fields", jsonBreaks},
+	{"metrics", metricBreaks},
+	{"annotations", annotationBreaks},
+	{"chart values", chartBreaks},
+}
+
+var _ = Describe("The working tree", func() {
+	now := &version{find: release.WorkingTree}
+	for _, r := range release.All() {
+		old := &version{find: r.Checkout}
+		Context("after release "+r.Name, func() {
+			for _, c := range comparisons {
+				It("keeps the "+c.kind, func(ctx SpecContext) {
+					expectOnlyKnownBreaks(r, c.kind, c.breaks(ctx, old, now))
+				}, SpecTimeout(timeout))
+			}
+			specsOfOneLock(old, now)
+		})
+	}
+})
+
+// expectOnlyKnownBreaks also fails if a known break is repaired, so that it cannot return unnoticed.
+func expectOnlyKnownBreaks(r release.Release, kind string, found []string) {
+	GinkgoHelper()
+	file := "testdata/broken-since-" + r.Name + ".txt"
+	text, err := os.ReadFile(file)
+	if !errors.Is(err, fs.ErrNotExist) {
+		Expect(err).NotTo(HaveOccurred())
+	}
+	known := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
+		return !strings.HasPrefix(line, kind+": ")
+	})
+	found = prefixed(kind+": ", found)
+	if broken := without(found, known); len(broken) > 0 {
+		Fail(fmt.Sprintf("users of release %s rely on these: restore them, and mark them as deprecated:\n%s",
+			r.Name, strings.Join(broken, "\n")))
+	}
+	if repaired := without(known, found); len(repaired) > 0 {
+		Fail(fmt.Sprintf("these work again: remove them from %s and from docs/upgrade.md:\n%s",
+			file, strings.Join(repaired, "\n")))
+	}
+}
+
+// lost returns the facts about a release that are no longer true.
+func lost(old, now []string) []string {
+	GinkgoHelper()
+	Expect(old).NotTo(BeEmpty(), "the test finds nothing in the release, so it would notice no break")
+	GinkgoWriter.Printf("compared %d facts\n", len(without(old, nil)))
+	return without(old, now)
+}
+
+// without returns the lines that are not in others, sorted and without duplicates.
+func without(lines, others []string) []string {
+	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
+	return slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(others, line) })
+}
+
+func prefixed(prefix string, lines []string) []string {
+	out := make([]string, len(lines))
+	for i, line := range lines {
+		out[i] = prefix + line
+	}
+	return out
+}
+
+// version is a release or the working tree. It builds and loads only what the specs ask for.
+type version struct {
+	find     func(context.Context) (release.Tree, error)
+	source   release.Tree
+	built    string
+	packages []*packages.Package
+}
+
+func (v *version) tree(ctx context.Context) release.Tree {
+	if v.source == "" {
+		v.source = must(v.find(ctx))
+	}
+	return v.source
+}
+
+func (v *version) read(ctx context.Context, file string) []byte {
+	return must(os.ReadFile(v.tree(ctx).Path(file)))
+}
+
+func (v *version) program(ctx context.Context, name string) sidecartest.Program {
+	if v.built == "" {
+		v.built = must(v.tree(ctx).Build(ctx))
+	}
+	return sidecartest.Program(filepath.Join(v.built, name))
+}
+
+func must[T any](value T, err error) T {
+	GinkgoHelper()
+	Expect(err).NotTo(HaveOccurred())
+	return value
+}
