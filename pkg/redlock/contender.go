@@ -17,9 +17,10 @@ type Contender struct {
 
 	// Guarded by the Locker's mutex.
 	machine     *machine
-	lease       *Lease // the current lease, or nil
-	callers     int    // calls of Acquire that wait for the lease
-	turn        turn   // only for Locker.Acquire
+	lease       *Lease                  // the current lease, or nil
+	callers     int                     // calls of Acquire that wait for the lease
+	turn        turn                    // only for Locker.Acquire
+	onLeaseEnd  context.CancelCauseFunc // only for Locker.Do
 	waiters     []*waiter
 	rounds      []Round // for Options.OnRound
 	timer       *time.Timer

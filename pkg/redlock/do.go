@@ -26,7 +26,7 @@ func (l *Locker) Do(ctx context.Context, lock string, work func(context.Context,
 	defer cancel(nil)
 	defer context.AfterFunc(l.ctx, func() { cancel(lease.interruption()) })()
 	lease.step(eventKeep)
-	lease.contender.query(func(time.Duration) { lease.onEnd, err = cancel, lease.ended })
+	lease.contender.query(func(time.Duration) { lease.contender.onLeaseEnd, err = cancel, lease.ended })
 	if err = errors.Join(err, ctx.Err()); err != nil {
 		return fmt.Errorf("acquire lock %q: %w", lock, err)
 	}

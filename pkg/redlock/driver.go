@@ -119,8 +119,8 @@ func (c *Contender) noteLease() {
 	case holding && c.lease == nil:
 		c.lease = &Lease{contender: c, token: m.token, fence: m.ballot.proposal}
 	case !holding && c.lease != nil:
-		if c.lease.onEnd != nil {
-			c.lease.onEnd(m.err)
+		if c.onLeaseEnd != nil {
+			c.onLeaseEnd(m.err)
 		}
 		c.lease.ended, c.lease = m.err, nil
 	}

@@ -16,8 +16,7 @@ type Lease struct {
 	contender *Contender
 	token     string
 	fence     uint64
-	ended     error                   // why the lease ended; nil before; guarded by the Locker's mutex
-	onEnd     context.CancelCauseFunc // may be nil; guarded by the Locker's mutex
+	ended     error // why the lease ended; nil before; guarded by the Locker's mutex
 }
 
 // Lock returns the lock's name.
