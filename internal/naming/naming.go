@@ -1,4 +1,4 @@
-// Package naming has the default names that the programs and the library share.
+// Package naming has the names that the programs and the library share.
 package naming
 
 import "os"
@@ -6,6 +6,12 @@ import "os"
 // KeyPrefix begins every key and channel on the nodes. Candidates with different prefixes do not
 // exclude each other.
 const KeyPrefix = "podlease:"
+
+// The values of the flag and the annotation idle-counters.
+const (
+	KeepCounters   = "keep"
+	ExpireCounters = "expire"
+)
 
 // Identity returns the default identity of a candidate: its Pod if both names are known, or else
 // the host name. It is empty if the host has no name.

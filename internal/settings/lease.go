@@ -26,6 +26,8 @@ type Lease struct {
 	KeyPrefix string
 	BareKey   bool
 
+	idleCounters string
+
 	TTL           time.Duration
 	RenewInterval time.Duration
 	StopBudget    time.Duration
@@ -44,6 +46,9 @@ func (l *Lease) AddFlags(f *Flags) {
 		Usage: "begins every key and channel on the nodes", Allowed: PrintableText(MaxName)})
 	f.Bool(&l.BareKey, false, Flag{Name: "bare-key",
 		Usage: "use the lock's name itself as the key, to share the lock with other Redlock clients"})
+	f.Enum(&l.idleCounters, naming.KeepCounters, []string{naming.KeepCounters, naming.ExpireCounters}, Flag{
+		Name:  "idle-counters",
+		Usage: "whether the fencing counter of an idle lock expires; the same for all candidates of a lock"})
 	f.Duration(&l.TTL, timing.DefaultTTL, Flag{Name: "ttl", Usage: "how long a lease lasts without renewal",
 		Allowed: ttlAllowed})
 	f.Duration(&l.RenewInterval, 0, Flag{Name: "renew-interval", Usage: "how often the holder renews its lease",
@@ -90,6 +95,7 @@ func (l *Lease) Options(identity string) redlock.Options {
 	return redlock.Options{
 		TTL: l.TTL, RenewInterval: l.RenewInterval, StopBudget: l.StopBudget, NodeTimeout: l.NodeTimeout,
 		Quarantine: l.Quarantine, KeyPrefix: l.KeyPrefix, BareKey: l.BareKey, Identity: identity,
+		ExpireCounters: l.idleCounters == naming.ExpireCounters,
 	}
 }
 

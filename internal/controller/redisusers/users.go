@@ -30,8 +30,8 @@ const DefaultPrefix = "podlease:"
 
 // Commands on Redis 7.0 and later. A sidecar needs all of its commands.
 const (
-	sidecarCommands = "+evalsha +eval +script|load +get +set +pexpire +pttl +del +publish +subscribe +ping +hello +time " +
-		"+info +client|id +client|setname"
+	sidecarCommands = "+evalsha +eval +script|load +get +set +pexpire +pttl +del +publish +subscribe +unsubscribe " +
+		"+ping +hello +time +info +client|id +client|setname"
 	operatorCommands   = "+evalsha +eval +script|load +get +pttl +scan +ping +hello +time +info +client|id +client|setname"
 	controllerCommands = "+acl|setuser +acl|deluser +acl|users +info"
 )
