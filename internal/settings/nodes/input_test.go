@@ -50,7 +50,7 @@ func TestListsAsPeopleTypeThem(t *testing.T) {
 }
 
 func TestMessagesNameTheCauseAndNoPassword(t *testing.T) {
-	file := saved(t, "hunter2")
+	file, large := saved(t, "hunter2"), saved(t, strings.Repeat("x", 5<<20))
 	for args, want := range map[string]string{
 		"--redis=a:1,password=hunter2,ssl=True":               "options of a connection string",
 		"--redis=redis://a:1?password=hunter2":                "URL parameters",
@@ -66,7 +66,7 @@ func TestMessagesNameTheCauseAndNoPassword(t *testing.T) {
 		"--redis=a:1 --allow-unfit-nodes false":               "write --allow-unfit-nodes=false",
 		"--redis=a:1 --password-file=b:1=F":                   "a node of --redis",
 		"--redis=a:1 --password-file=a:1=F,a=F":               "this node has two",
-		"--redis=a:1 --password-file=/dev/zero":               "larger than",
+		"--redis=a:1 --password-file=" + large:                "larger than",
 		"--redis=a:1,rediss://b:1 --tls-ca-file=a:1=F":        "rediss:// for a:1",
 		"--redis=a:1 --password-file=first --password-file=F": "write --password-file a:1=VALUE",
 	} {
