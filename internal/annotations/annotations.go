@@ -42,6 +42,7 @@ const (
 	ActiveSince  = Prefix + "active-since"
 	Lowered      = Prefix + "lowered"
 	Reason       = Prefix + "reason"
+	Unready      = Prefix + "unready"
 
 	PriorityLimit = Prefix + "priority-limit"
 	SavedPriority = Prefix + "saved-priority"

@@ -47,9 +47,10 @@ warn.
 
 ### app-health
 
-The sidecar checks this address every second. After three failures, the Pod releases the lease. It
-does not contend until the app is healthy. With 'auto', the sidecar uses the 'httpGet' or 'tcpSocket'
-readiness probe of the app container.
+- 'auto': the Pod's own probes [decide which Pod is active](health.md).
+- An address: the sidecar checks only this address, every second. After three failures, the Pod
+  releases the lease. It does not contend until the app is healthy.
+- 'off': the sidecar ignores the app's health.
 
 ### readiness
 

@@ -165,6 +165,10 @@ var table = []Key{
 			"the controller removes this annotation and restores the priority.",
 	},
 	{
+		Name: annotations.Unready, Author: Podlease,
+		Meaning: "The containers that the kubelet calls unready, if the sidecar cannot check that itself.",
+	},
+	{
 		Name: annotations.Reason, Author: Podlease,
 		Meaning: "Why the Pod is not active, for people. The sidecar writes a reason that has stayed the same for 5 to 10 s.",
 	},

@@ -156,7 +156,8 @@ func (n *Nodes) Locks(ctx context.Context, names Names) ([]string, error) {
 			continue
 		}
 		for _, key := range keys {
-			if lock := strings.TrimPrefix(key, names.KeyPrefix); !strings.Contains(lock, ":run:") { // the record of a run
+			lock := strings.TrimPrefix(key, names.KeyPrefix)
+			if !strings.Contains(lock, ":run:") && !strings.Contains(lock, ":offer:") { // a record, or a standby's offer
 				found[strings.TrimSuffix(lock, ":fence")] = true
 			}
 		}

@@ -2,9 +2,7 @@ package injection
 
 import (
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -51,10 +49,7 @@ func (i *injector) wrapCommand() {
 		return
 	}
 	i.app.Command = append([]string{toolPath, "exec", "--sidecar=" + i.url(), "--wait=" + i.set.Wait, "--"}, command...)
-	grace := graceFlag(i.app)
-	i.app.LivenessProbe = wrapProbe(i.app, i.app.LivenessProbe, grace...)
-	i.app.ReadinessProbe = wrapProbe(i.app, i.app.ReadinessProbe)
-	i.app.StartupProbe = wrapProbe(i.app, i.app.StartupProbe)
+	i.wrapProbes()
 	i.mountTool()
 	if l := i.app.Lifecycle; l != nil && l.PostStart != nil {
 		i.warnings = append(i.warnings, fmt.Sprintf("%s: %q: on a standby, the postStart hook of container %s runs "+
@@ -116,84 +111,4 @@ func (i *injector) mountTool() {
 		return
 	}
 	i.app.VolumeMounts[index] = mount
-}
-
-// graceFlag gives a command as much time to start as the container's probes allow. The kubelet
-// counts this time from the start of the container, but on a standby the command starts much later.
-func graceFlag(c *corev1.Container) []string {
-	var seconds int32
-	if l := c.LivenessProbe; l != nil {
-		seconds = l.InitialDelaySeconds
-	}
-	if s := c.StartupProbe; s != nil {
-		seconds += s.InitialDelaySeconds + orDefault(s.PeriodSeconds, 10)*orDefault(s.FailureThreshold, 3)
-	}
-	if seconds == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("--grace=%ds", seconds)}
-}
-
-// orDefault returns a probe's setting, or the API server's default.
-func orDefault(n, fallback int32) int32 {
-	if n == 0 {
-		return fallback
-	}
-	return n
-}
-
-// wrapProbe returns a probe that succeeds while no command runs. While a command runs, the probe
-// makes the same check as before.
-func wrapProbe(c *corev1.Container, p *corev1.Probe, flags ...string) *corev1.Probe {
-	if p == nil {
-		return nil
-	}
-	target := probeTarget(c, p.ProbeHandler)
-	if target == nil {
-		return p
-	}
-	p.ProbeHandler = corev1.ProbeHandler{Exec: &corev1.ExecAction{
-		Command: slices.Concat([]string{toolPath, "exec", "probe"}, timeout(p), flags, target),
-	}}
-	return p
-}
-
-func timeout(p *corev1.Probe) []string {
-	return []string{fmt.Sprintf("--timeout=%ds", max(p.TimeoutSeconds, 1))}
-}
-
-// probeTarget returns the arguments that tell podlease exec probe what to check. It returns nil if
-// the probe must not change.
-func probeTarget(c *corev1.Container, h corev1.ProbeHandler) []string {
-	switch {
-	case h.Exec != nil && len(h.Exec.Command) > 0 && h.Exec.Command[0] == toolPath:
-		return nil
-	case h.Exec != nil:
-		return append([]string{"--"}, h.Exec.Command...)
-	case h.HTTPGet != nil && h.HTTPGet.Host == "":
-		return httpTarget(c, h.HTTPGet)
-	case h.TCPSocket != nil && h.TCPSocket.Host == "":
-		if port := portOf(c, h.TCPSocket.Port); port != "" {
-			return []string{"tcp://" + net.JoinHostPort("127.0.0.1", port)}
-		}
-	case h.GRPC != nil:
-		target := "grpc://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(int(h.GRPC.Port)))
-		if h.GRPC.Service != nil && *h.GRPC.Service != "" {
-			target += "/" + *h.GRPC.Service
-		}
-		return []string{target}
-	}
-	return nil
-}
-
-func httpTarget(c *corev1.Container, get *corev1.HTTPGetAction) []string {
-	address := httpAddress(c, get)
-	if address == "" {
-		return nil
-	}
-	var out []string
-	for _, h := range get.HTTPHeaders {
-		out = append(out, "--header="+h.Name+": "+h.Value)
-	}
-	return append(out, address)
 }

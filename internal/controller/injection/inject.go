@@ -94,7 +94,7 @@ func (i *injector) run() Result {
 	return Result{
 		Pod: i.pod, Lock: i.lock,
 		Reasons: i.reasons, Warnings: i.warnings,
-		App: i.appName(), AppProbe: healthOf(i.app),
+		App: i.appName(), AppProbe: i.app != nil && i.app.ReadinessProbe != nil,
 	}
 }
 
@@ -188,6 +188,8 @@ type Status struct {
 	Fencing string `json:"fencing"`
 	// App is the name of the app container.
 	App string `json:"app"`
+	// Verdicts is empty if the sidecar needs none.
+	Verdicts Verdicts `json:"verdicts,omitzero"`
 	// Pod is the Pod's name at admission, see [NameOf]. A copy of the Pod has another one.
 	Pod string `json:"pod,omitempty"`
 	// UnstableName is the object after which the lock is named, if its name may change.
@@ -206,7 +208,7 @@ func ReadStatus(podAnnotations map[string]string) (s Status, ok bool) {
 func (i *injector) addMetadata() {
 	raw, err := json.Marshal(Status{
 		Version: i.settings.Version, Image: i.settings.Image, Pod: NameOf(i.pod), UnstableName: i.unstableName,
-		Lock: i.lock, Quorum: i.set.Quorum, Fencing: i.set.Fencing, App: i.appName(),
+		Lock: i.lock, Quorum: i.set.Quorum, Fencing: i.set.Fencing, App: i.appName(), Verdicts: i.verdicts(),
 	})
 	if err != nil {
 		panic(err) // cannot happen: all fields are strings

@@ -66,9 +66,10 @@ type Result struct {
 	Pod *corev1.Pod
 	// Lock is the lock of the injected Pod.
 	Lock string
-	// App is the name of the app container. AppProbe is the address of its readiness probe, or
-	// empty if the sidecar cannot use that probe.
-	App, AppProbe string
+	// App is the name of the app container.
+	App string
+	// AppProbe says that it has a readiness probe.
+	AppProbe bool
 	// Reasons explain the decisions, for the log.
 	Reasons []string
 	// Warnings are for the user who created the Pod.

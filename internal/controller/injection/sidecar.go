@@ -2,8 +2,6 @@ package injection
 
 import (
 	"fmt"
-	"net"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,7 +51,8 @@ func (i *injector) addContainers() {
 // since an earlier call, and a default that the API server has set.
 func carryOver(before corev1.Container, now *corev1.Container) {
 	for _, e := range before.Env {
-		if !slices.ContainsFunc(now.Env, func(o corev1.EnvVar) bool { return o.Name == e.Name }) {
+		if !slices.ContainsFunc(now.Env, func(o corev1.EnvVar) bool { return o.Name == e.Name }) &&
+			e.Name != appProbeVariable {
 			now.Env = append(now.Env, e)
 		}
 	}
@@ -76,13 +75,13 @@ func (i *injector) sidecar() corev1.Container {
 		ImagePullPolicy: i.pullPolicy(),
 		Command:         []string{program},
 		Args:            i.args(),
-		Env:             i.env(),
+		Env:             append(i.env(), i.healthEnv()...),
 		Ports: []corev1.ContainerPort{{Name: PortName, ContainerPort: i.set.HTTPPort,
 			Protocol: corev1.ProtocolTCP}},
 		Resources:                i.resources(),
 		RestartPolicy:            &always,
 		VolumeMounts:             i.mounts(),
-		StartupProbe:             probe("/livez", 1, 60),
+		StartupProbe:             ownProbe("/livez", 1, 60),
 		ReadinessProbe:           i.readinessProbe(),
 		Lifecycle:                i.lifecycle(),
 		SecurityContext:          i.securityContext(),
@@ -94,7 +93,7 @@ func (i *injector) sidecar() corev1.Container {
 	} else {
 		// With restart rules, a liveness probe would hide a loss: a restart by the kubelet does not
 		// trigger the rules.
-		c.LivenessProbe = probe("/livez", 10, 3)
+		c.LivenessProbe = ownProbe("/livez", 10, 3)
 	}
 	return c
 }
@@ -209,8 +208,8 @@ func (i *injector) securityContext() *corev1.SecurityContext {
 	return sc
 }
 
-// probe sets no host, because the Pod security standard "restricted" refuses probes with a host.
-func probe(path string, period, failures int32) *corev1.Probe {
+// ownProbe sets no host, because the Pod security standard "restricted" refuses probes with a host.
+func ownProbe(path string, period, failures int32) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path,
 			Port: intstr.FromString(PortName), Scheme: corev1.URISchemeHTTP}},
@@ -224,72 +223,9 @@ func probe(path string, period, failures int32) *corev1.Probe {
 func (i *injector) readinessProbe() *corev1.Probe {
 	switch i.set.Readiness {
 	case annotations.ReadinessParticipating:
-		return probe("/readyz", 1, 3)
+		return ownProbe("/readyz", 1, 3)
 	case annotations.ReadinessActive:
-		return probe("/leader", 1, 1)
+		return ownProbe("/leader", 1, 1)
 	}
 	return nil
-}
-
-// appHealth returns the address at which the sidecar checks the app, or an empty string.
-func (i *injector) appHealth() string {
-	switch {
-	case i.set.AppHealth == annotations.Off, i.set.OnLoss == annotations.OnLossExec:
-		return "" // with exec, the app of a standby does not run, so its health check would always fail
-	case i.set.AppHealth != annotations.Auto:
-		return i.set.AppHealth
-	}
-	address := healthOf(i.app)
-	if address != "" {
-		i.reason("app-health %s: the readiness probe of container %s", address, i.app.Name)
-	}
-	return address
-}
-
-func healthOf(c *corev1.Container) string {
-	if c == nil || c.ReadinessProbe == nil {
-		return ""
-	}
-	switch p := c.ReadinessProbe; {
-	case p.HTTPGet != nil && p.HTTPGet.Host == "":
-		return httpAddress(c, p.HTTPGet)
-	case p.TCPSocket != nil && p.TCPSocket.Host == "":
-		if port := portOf(c, p.TCPSocket.Port); port != "" {
-			return "tcp://" + net.JoinHostPort("127.0.0.1", port)
-		}
-	}
-	return ""
-}
-
-func httpAddress(c *corev1.Container, get *corev1.HTTPGetAction) string {
-	port := portOf(c, get.Port)
-	if port == "" {
-		return ""
-	}
-	scheme := "http"
-	if get.Scheme == corev1.URISchemeHTTPS {
-		scheme = "https"
-	}
-	origin, path := scheme+"://"+net.JoinHostPort("127.0.0.1", port), "/"+strings.TrimPrefix(get.Path, "/")
-	if _, err := url.Parse(origin + path); err != nil { // the kubelet takes such a path literally
-		path = (&url.URL{Path: path}).EscapedPath()
-	}
-	return origin + path
-}
-
-// portOf finds a probe's port as the kubelet does, by number or by name. It returns an empty string
-// if the container has no such port.
-func portOf(c *corev1.Container, port intstr.IntOrString) string {
-	if port.Type == intstr.Int {
-		return strconv.Itoa(int(port.IntVal))
-	}
-	for _, p := range c.Ports {
-		if p.Name == port.StrVal {
-			return strconv.Itoa(int(p.ContainerPort))
-		}
-	}
-	if n, err := strconv.ParseUint(port.StrVal, 10, 16); err == nil {
-		return strconv.FormatUint(n, 10)
-	}
-	return ""
 }

@@ -135,11 +135,11 @@ func (w Workload) healthWarnings(r Result) []string {
 	set := w.Template.Annotations
 	endless := w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
 	asks := set[annotations.AppHealth] == "" || set[annotations.AppHealth] == annotations.Auto
-	if !endless || !asks || r.AppProbe != "" || set[annotations.OnLoss] == annotations.OnLossExec {
+	if !endless || !asks || r.AppProbe || set[annotations.OnLoss] == annotations.OnLossExec {
 		return nil
 	}
-	return []string{fmt.Sprintf("container %q has no readiness probe that podlease can use, "+
-		"so a Pod whose app hangs stays active: add a readinessProbe with httpGet or tcpSocket to the container, "+
+	return []string{fmt.Sprintf("container %q has no readiness probe, "+
+		"so a Pod whose app hangs stays active: add a readinessProbe to the container, "+
 		"or the annotation %s: http://127.0.0.1:PORT/PATH to the Pod template",
 		r.App, annotations.AppHealth)}
 }

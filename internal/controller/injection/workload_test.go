@@ -126,7 +126,7 @@ func TestWorkloadWarnings(t *testing.T) {
 	}
 }
 
-func TestWorkloadWithoutAUsableReadinessProbeGetsAWarning(t *testing.T) {
+func TestWorkloadWithoutAReadinessProbeGetsAWarning(t *testing.T) {
 	without := func(pairs ...string) corev1.PodTemplateSpec {
 		p := template(pairs...)
 		p.Spec.Containers[0].ReadinessProbe = nil
@@ -144,7 +144,7 @@ func TestWorkloadWithoutAUsableReadinessProbeGetsAWarning(t *testing.T) {
 		warned bool
 	}{
 		"no probe":   {object: of(without()), warned: true},
-		"a command":  {object: of(command), warned: true},
+		"a command":  {object: of(command)},
 		"TCP":        {object: of(template())},
 		"an address": {object: of(without("app-health", "http://127.0.0.1:80/"))},
 		"off":        {object: of(without("app-health", "off"))},

@@ -3,6 +3,7 @@ package config
 
 import (
 	"net"
+	"net/netip"
 	"os"
 	"regexp"
 	"strconv"
@@ -15,7 +16,6 @@ import (
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/settings/nodes"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
-	"github.com/podlease/podlease/internal/sidecar/workload"
 )
 
 // Values of --publish, --fencing and --on-loss.
@@ -60,6 +60,10 @@ type Config struct {
 	AppHealth         string
 	AppHealthFailures int
 	AppHealthInterval time.Duration
+	PodIP             netip.Addr
+	appProbe          string
+	AppProbe          *probe.Spec   // nil without --app-probe
+	AppTarget         *probe.Target // of --app-health or --app-probe; nil if neither has one
 	RequireCommand    bool
 
 	OnLoss        string
@@ -108,11 +112,9 @@ var controlListenFlag = settings.Flag{
 }
 
 const (
-	addressAllowed  = "host:port or :port, with a port from 0 to 65535"
-	failuresAllowed = "a whole number from 1 to 100"
-	intervalAllowed = "a duration from 100ms to 1m, such as 1s"
-	drainAllowed    = "a duration from 0s to 24h, such as 25s"
-	labelAllowed    = "a label's key, such as podlease.io/role"
+	addressAllowed = "host:port or :port, with a port from 0 to 65535"
+	drainAllowed   = "a duration from 0s to 24h, such as 25s"
+	labelAllowed   = "a label's key, such as podlease.io/role"
 
 	fileAllowed      = "a file that can be read"
 	directoryAllowed = "a directory that can be read"
@@ -148,17 +150,7 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 }
 
 func (c *Config) addWorkloadFlags(f *settings.Flags) {
-	f.String(&c.AppHealth, "", settings.Flag{
-		Name: "app-health", Allowed: probe.LocalAllowed,
-		Usage: "the address of the app's health check; " +
-			"while the app is unhealthy, the sidecar releases the lease and does not contend",
-	})
-	f.Int(&c.AppHealthFailures, workload.DefaultFailures, settings.Flag{
-		Name: "app-health-failures", Usage: "how many consecutive failures make the app unhealthy", Allowed: failuresAllowed,
-	})
-	f.Duration(&c.AppHealthInterval, workload.DefaultInterval, settings.Flag{
-		Name: "app-health-interval", Usage: "the time between two health checks", Allowed: intervalAllowed,
-	})
+	c.addHealthFlags(f)
 	f.Bool(&c.RequireCommand, false, settings.Flag{
 		Name: "require-command", Usage: "contend only while podlease exec is connected and has found its command; " +
 			"release the lease when podlease exec disconnects",
@@ -189,7 +181,7 @@ func (c *Config) parse(f *settings.Flags, args, env []string) error {
 	c.Warnings = warnings
 	for _, complete := range []func(*settings.Flags) error{
 		c.Run.Complete, c.Identity.Complete, c.checkAddresses, c.checkPod, c.checkWorkload, c.checkFencing,
-		c.checkKubeconfig, c.completePriority,
+		c.checkKubeconfig, c.checkHealth, c.completePriority,
 	} {
 		if err := complete(f); err != nil {
 			return err
@@ -292,11 +284,6 @@ func readableDir(path string) bool {
 }
 
 func (c *Config) checkWorkload(f *settings.Flags) error {
-	if f.Given("app-health") {
-		if _, err := probe.ParseLocal(c.AppHealth, nil); err != nil {
-			return f.Reject("app-health", c.AppHealth, probe.LocalAllowed)
-		}
-	}
 	switch {
 	case c.RequireCommand && c.AppHealth != "":
 		return f.Reject("require-command", "true",
@@ -304,10 +291,6 @@ func (c *Config) checkWorkload(f *settings.Flags) error {
 	case c.Run.ID != "" && !c.RequireCommand:
 		return f.Reject("run-id", c.Run.ID,
 			"--require-command as well, because only podlease exec reports that the run has succeeded")
-	case c.AppHealthFailures < 1 || c.AppHealthFailures > 100:
-		return f.Reject("app-health-failures", strconv.Itoa(c.AppHealthFailures), failuresAllowed)
-	case c.AppHealthInterval < 100*time.Millisecond || c.AppHealthInterval > time.Minute:
-		return f.Reject("app-health-interval", c.AppHealthInterval.String(), intervalAllowed)
 	case c.DrainTimeout < 0 || c.DrainTimeout > 24*time.Hour:
 		return f.Reject("drain-timeout", c.DrainTimeout.String(), drainAllowed)
 	}

@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -59,12 +60,15 @@ type Config struct {
 	RoleLabel string
 	// ReadinessGate also sets the condition podlease.io/active.
 	ReadinessGate bool
+	// ProbesCommand sets that condition too. Its reason then follows SetReadyTerm.
+	ProbesCommand bool
 	Log           logr.Logger
 }
 
 // Publisher publishes a candidate's role on its Pod. It implements election.Publisher.
 type Publisher struct {
-	cfg Config
+	cfg       Config
+	readyTerm atomic.Pointer[string]
 
 	mu        sync.Mutex
 	source    Source
@@ -207,6 +211,10 @@ func (p *Publisher) Observe(labels map[string]string) {
 		}
 	})
 }
+
+// SetReadyTerm names the term in which the command passes its readiness probe. The controller needs
+// that, because the kubelet calls a standby's container ready.
+func (p *Publisher) SetReadyTerm(term string) { p.update(func() { p.readyTerm.Store(&term) }) }
 
 // publish sends one patch and records the result.
 func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leadership) {

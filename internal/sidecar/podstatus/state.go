@@ -9,20 +9,35 @@ import (
 
 // state is what the sidecar publishes of a Leadership.
 type state struct {
-	role  election.Role
-	token uint64
-	since string
+	role   election.Role
+	token  uint64
+	since  string
+	reason string // of the condition; empty if the sidecar sets none
 }
 
 func (p *Publisher) stateOf(l election.Leadership) state {
-	s := state{role: l.Role}
+	s := state{role: l.Role, reason: p.conditionReason(l)}
 	if l.Active() {
 		s.token = l.FencingToken
 	}
-	if l.Active() || p.cfg.ReadinessGate {
+	if l.Active() || s.reason != "" {
 		s.since = l.Since.UTC().Format("2006-01-02T15:04:05.000Z07:00")
 	}
 	return s
+}
+
+func (p *Publisher) conditionReason(l election.Leadership) string {
+	switch ready := p.readyTerm.Load(); {
+	case !p.cfg.ReadinessGate && !p.cfg.ProbesCommand:
+		return ""
+	case !l.Active():
+		return "Standby"
+	case !p.cfg.ProbesCommand:
+		return "Active"
+	case ready != nil && *ready == l.Term:
+		return annotations.AppReady
+	}
+	return annotations.AppNotReady
 }
 
 // patch returns a strategic merge patch of pods/status. The uid protects a new Pod of the same
@@ -51,7 +66,7 @@ func (p *Publisher) patch(want, before state, cost string) map[string]any {
 		"labels":      map[string]any{p.cfg.RoleLabel: want.role},
 		"annotations": annotated,
 	}}
-	if p.cfg.ReadinessGate {
+	if want.reason != "" {
 		patch["status"] = map[string]any{"conditions": []any{condition(want)}}
 	}
 	return patch
@@ -59,10 +74,10 @@ func (p *Publisher) patch(want, before state, cost string) map[string]any {
 
 func condition(want state) map[string]any {
 	c := map[string]any{
-		"type": annotations.ActiveCondition, "status": "False", "reason": "Standby", "lastTransitionTime": want.since,
+		"type": annotations.ActiveCondition, "status": "False", "reason": want.reason, "lastTransitionTime": want.since,
 	}
 	if want.role == election.Active {
-		c["status"], c["reason"] = "True", "Active"
+		c["status"] = "True"
 	}
 	return c
 }

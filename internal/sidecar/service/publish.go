@@ -6,10 +6,12 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/apiserver"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/leasetoken"
 	"github.com/podlease/podlease/internal/sidecar/podstatus"
+	"github.com/podlease/podlease/internal/sidecar/ranking"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -32,6 +34,7 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 	pod := podstatus.Pod{Namespace: opt.Identity.PodNamespace, Name: opt.Identity.PodName, UID: opt.Identity.PodUID}
 	publisher, err := podstatus.New(podstatus.Config{
 		API: api, Pod: pod, RoleLabel: opt.RoleLabel, ReadinessGate: opt.ReadinessGate, Log: log.WithName("publisher"),
+		ProbesCommand: opt.RequireCommand && opt.AppTarget != nil,
 	})
 	if err != nil {
 		return nil, err
@@ -98,8 +101,16 @@ func (k *kubernetes) record(e election.Event) {
 	}
 }
 
+func (k *kubernetes) setReadyTerm(term string) {
+	if k != nil {
+		k.publisher.SetReadyTerm(term)
+	}
+}
+
 // podinfo returns the reader of the downward-API files, or nil without --podinfo-dir.
-func (k *kubernetes) podinfo(opt *config.Config, candidate *election.Candidate, log logr.Logger) *podstatus.Watch {
+func (k *kubernetes) podinfo(
+	opt *config.Config, candidate *election.Candidate, ranker *ranking.Ranker, log logr.Logger,
+) *podstatus.Watch {
 	if opt.PodinfoDir == "" {
 		return nil
 	}
@@ -107,6 +118,9 @@ func (k *kubernetes) podinfo(opt *config.Config, candidate *election.Candidate, 
 	copies := podstatus.CopyCheck{Injected: opt.Injected, Log: log}
 	return &podstatus.Watch{Dir: opt.PodinfoDir, Log: log, OnChange: func(p podstatus.Podinfo) {
 		live.Apply(copies.Annotations(p))
+		if ranker != nil {
+			ranker.SetUnready(p.Annotations[annotations.Unready])
+		}
 		if k != nil {
 			k.publisher.Observe(p.Labels)
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/logging"
-	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
+	"github.com/podlease/podlease/internal/sidecar/ranking"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
@@ -35,6 +35,7 @@ type sidecar struct {
 	kubernetes *kubernetes      // nil if the role is not published
 	locker     *redlock.Locker
 	candidate  *election.Candidate
+	ranker     *ranking.Ranker // nil without --app-probe
 
 	status, control net.Listener
 }
@@ -91,9 +92,7 @@ func (s *sidecar) measure(r redlock.Round) {
 }
 
 func (s *sidecar) makeCandidate(context.Context) (err error) {
-	if s.app, err = newApp(s.opt); err != nil {
-		return err
-	}
+	s.app = newApp(s.opt)
 	if s.kubernetes, err = newKubernetes(s.opt, s.log); err != nil {
 		return err
 	}
@@ -117,22 +116,9 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 	if s.candidate, err = election.New(s.locker, cfg); err != nil {
 		return &settings.Error{Text: err.Error()}
 	}
+	s.ranker = s.newRanker()
 	s.metrics.Watch(s.candidate, s.kubernetes.labelStatus())
 	return nil
-}
-
-// newApp returns nil without --app-health.
-func newApp(opt *config.Config) (*workload.Health, error) {
-	if opt.AppHealth == "" {
-		return nil, nil
-	}
-	target, err := probe.ParseLocal(opt.AppHealth, nil)
-	if err != nil {
-		return nil, err
-	}
-	return workload.NewHealth(workload.HealthConfig{
-		Check: target.Check, Interval: opt.AppHealthInterval, Failures: opt.AppHealthFailures,
-	}), nil
 }
 
 // event must not block, because the candidate waits for it.
@@ -220,12 +206,15 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	if s.app != nil {
 		helpers.Go(func() { s.app.Run(ctx) })
 	}
-	if podinfo := s.kubernetes.podinfo(s.opt, s.candidate, s.log); podinfo != nil {
+	if podinfo := s.kubernetes.podinfo(s.opt, s.candidate, s.ranker, s.log); podinfo != nil {
 		// Apply the present annotations before the candidate contends, because one may pause it.
 		if err := podinfo.Read(); err != nil {
 			s.log.Error(err, "downward API files are unreadable: the sidecar tries again", "dir", s.opt.PodinfoDir)
 		}
 		helpers.Go(func() { podinfo.Run(ctx) })
+	}
+	if s.ranker != nil {
+		helpers.Go(func() { s.ranker.Run(ctx) })
 	}
 	if s.opt.OnLoss == config.OnLossExit {
 		go s.detector.watch(ctx, s.candidate.Leadership) // the shutdown must not wait for it, because it may hang

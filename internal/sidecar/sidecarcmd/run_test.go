@@ -117,6 +117,15 @@ var wrongValues = map[string]struct {
 	"app health, other scheme": {
 		[]string{"--app-health=ftp://127.0.0.1:80/"}, "--app-health", "http://, https:// or tcp://",
 	},
+	"pod ip":              {[]string{"--pod-ip=host"}, "--pod-ip", "an IP address"},
+	"app probe, no JSON":  {[]string{"--app-probe=tcp"}, "--app-probe", "JSON"},
+	"app probe, negative": {[]string{`--app-probe={"periodSeconds":-1}`}, "--app-probe", "-1 is negative"},
+	"app probe elsewhere": {
+		[]string{`--app-probe={"url":"http://db.invalid","headers":["Key: hunter2"]}`}, "--app-probe", "loopback",
+	},
+	"two addresses of the app": {
+		[]string{`--app-probe={"url":"tcp://127.0.0.1:1"}`, "--app-health=tcp://127.0.0.1:1"}, "--app-health", "either",
+	},
 	"app health, no port": {[]string{"--app-health=tcp://127.0.0.1"}, "--app-health", "a port"},
 	"app health failures": {[]string{"--app-health-failures=0"}, "--app-health-failures", "1 to 100"},
 	"app health interval": {[]string{"--app-health-interval=99ms"}, "--app-health-interval", "100ms to 1m"},
@@ -134,6 +143,7 @@ var wrongValues = map[string]struct {
 	"priority, no number": {[]string{"--priority=high"}, "--priority", "-100 to 0"},
 	"native-sidecar":      {[]string{"--native-sidecar=1.5"}, "--native-sidecar", "true or false"},
 	"drain timeout":       {[]string{"--drain-timeout=-1s"}, "--drain-timeout", "0s to 24h"},
+	"idle counters":       {[]string{"--idle-counters=x"}, "--idle-counters", "want"},
 	"log level":           {[]string{"--log-level=warn"}, "--log-level", "debug, info or error"},
 	"log format":          {[]string{"--log-format=xml"}, "--log-format", "json or text"},
 	"no value":            {[]string{"--ttl"}, "--ttl", "has no value"},

@@ -1,0 +1,114 @@
+package injection_test
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/probe"
+)
+
+// probed returns an injected Pod whose app container has these fields.
+func probed(t *testing.T, fields string, pairs ...string) *corev1.Pod {
+	t.Helper()
+	p := pod(pairs...)
+	if err := yaml.UnmarshalStrict([]byte("{"+fields+"}"), &p.Spec.Containers[0]); err != nil {
+		t.Fatal(err)
+	}
+	p = inject(t, p).Pod
+	if !reflect.DeepEqual(inject(t, p).Pod, p) {
+		t.Errorf("%s: a second injection changes the Pod", fields)
+	}
+	return p
+}
+
+func TestEveryKindOfProbeReachesTheSidecar(t *testing.T) {
+	for fields, tt := range map[string]struct {
+		want     probe.Spec
+		required bool // without on-loss: exec
+	}{
+		`httpGet: {port: 80, path: "a?b=c", httpHeaders: [{name: Host, value: "$(A)$$"}]}`: {
+			probe.Spec{URL: "http://127.0.0.1:80/a?b=c", Headers: []string{"Host: $$(A)$$$$"}}, true,
+		},
+		`httpGet: {port: 80, path: "/100%", scheme: HTTPS}`: {probe.Spec{URL: "https://127.0.0.1:80/100%25"}, true},
+		`httpGet: {port: 80, protocol: HTTP2}`:              {probe.Spec{URL: "h2c://127.0.0.1:80/"}, true},
+		`httpGet: {port: 80, host: db}`:                     {},
+		`httpGet: {port: unknown}`:                          {},
+		`tcpSocket: {port: 80}, initialDelaySeconds: 7, timeoutSeconds: 5`: {
+			probe.Spec{URL: "tcp://127.0.0.1:80", InitialDelaySeconds: 7, TimeoutSeconds: 5}, true,
+		},
+		`grpc: {port: 80, service: "a?"}`: {probe.Spec{URL: "grpc://127.0.0.1:80/a%3F"}, false},
+		`grpc: {port: 80, mode: TLS}`:     {probe.Spec{URL: "grpcs://127.0.0.1:80"}, false},
+		`exec: {command: [curl, "http://localhost:80"]}, periodSeconds: 2, successThreshold: 3, failureThreshold: 4`: {
+			probe.Spec{PeriodSeconds: 2, SuccessThreshold: 3, FailureThreshold: 4}, false,
+		},
+	} {
+		for _, onLoss := range []string{"none", "exit", "exec"} {
+			c, want := sidecar(t, probed(t, "readinessProbe: {"+fields+"}", "on-loss", onLoss)), tt.want
+			required := tt.required && onLoss != "exec"
+			if hasArg(c, "--app-health="+want.URL) != required {
+				t.Errorf("%s, %s: arguments %q, want --app-health: %v", fields, onLoss, c.Args, required)
+			}
+			if required {
+				want.URL = ""
+			}
+			if got := env(c, "PODLEASE_APP_PROBE"); got != want.String() {
+				t.Errorf("%s, %s: got %s, want %s", fields, onLoss, got, want)
+			}
+		}
+	}
+}
+
+func TestWrappedProbesAndTheSidecarKnowThePodIP(t *testing.T) {
+	p := probed(t, "readinessProbe: {tcpSocket: {port: 80}}", "on-loss", "exec")
+	for _, c := range []*corev1.Container{sidecar(t, p), &p.Spec.Containers[0]} {
+		if !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
+			return e.Name == "PODLEASE_POD_IP" && e.ValueFrom.FieldRef.FieldPath == "status.podIP"
+		}) {
+			t.Errorf("container %s does not get the Pod's IP address", c.Name)
+		}
+	}
+}
+
+func TestProbesDoNotInterruptTheCommandOfAJob(t *testing.T) {
+	p := probed(t, "readinessProbe: {tcpSocket: {port: 80}}", "on-loss", "exec")
+	p.Spec.RestartPolicy = corev1.RestartPolicyNever
+	if got := env(sidecar(t, inject(t, p).Pod), "PODLEASE_APP_PROBE"); got != "" {
+		t.Errorf("the sidecar gets the probe %s, want none", got)
+	}
+}
+
+func TestUnreadyNamesWhatTheSidecarCannotCheck(t *testing.T) {
+	const command, port = "readinessProbe: {exec: {command: [check]}}", "readinessProbe: {tcpSocket: {port: 80}}"
+	proxied := probed(t, port)
+	proxy := probed(t, port+", name: proxy").Spec.Containers[0]
+	proxied.Spec.Containers = append(proxied.Spec.Containers, proxy)
+	for name, tt := range map[string]struct {
+		pod      *corev1.Pod
+		restarts int32
+		want     string
+	}{
+		"a command":              {probed(t, command), 0, "app"},
+		"a command under exec":   {probed(t, command, "on-loss", "exec"), 0, "app"},
+		"app-health is off":      {probed(t, command, "app-health", "off"), 0, ""},
+		"a port":                 {probed(t, port), 0, ""},
+		"a port after a restart": {probed(t, port), 1, "app"},
+		"a port under exec":      {probed(t, port, "on-loss", "exec"), 1, ""},
+		"a startup probe":        {probed(t, port+", startupProbe: {grpc: {port: 80}}"), 0, "app"},
+		"no probe":               {probed(t, ""), 1, ""},
+		"another container":      {inject(t, proxied).Pod, 0, "proxy"},
+	} {
+		for ready, want := range map[bool]string{false: tt.want, true: ""} {
+			tt.pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+				{Name: "app", Ready: ready, RestartCount: tt.restarts}, {Name: "proxy", Ready: ready},
+			}
+			if got := injection.Unready(tt.pod); got != want {
+				t.Errorf("%s, ready %v: got %q, want %q", name, ready, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package podstatus
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/pkg/election"
+)
+
+func TestTheConditionSaysWhetherTheCommandIsReadyInThisTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, c := newFakeAPIServer(), newFakeCandidate()
+		pub, err := New(Config{API: p.client(t), Pod: ownPod, ProbesCommand: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go pub.Run(t.Context(), c)
+		expect := func(reason string) {
+			t.Helper()
+			synctest.Wait()
+			if last := p.requests[len(p.requests)-1]; !strings.Contains(last, `"reason":"`+reason+`"`) {
+				t.Errorf("last patch %s, want the reason %s", last, reason)
+			}
+		}
+		expect("Standby")
+		for _, term := range []string{"first", "second"} {
+			c.set(election.Leadership{Role: election.Active, Term: term}, time.Hour)
+			expect(annotations.AppNotReady)
+			pub.SetReadyTerm(term)
+			expect(annotations.AppReady)
+		}
+	})
+}

@@ -1,0 +1,291 @@
+package ranking_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/podlease/podlease/internal/probe"
+	"github.com/podlease/podlease/internal/sidecar/ranking"
+	"github.com/podlease/podlease/pkg/election"
+	"github.com/podlease/podlease/pkg/redlock"
+	"github.com/podlease/podlease/pkg/redlock/redlocktest"
+)
+
+// mode says when the app runs, and what runs its probe.
+type mode struct{ command, kubelet bool }
+
+// takeOver is the earliest verdict of a kubelet with a period of 2 s, and 5 s after it.
+const takeOver = (4 + 5) * time.Second
+
+// world has the candidates of one lock, in virtual time.
+type world struct {
+	mode
+	t       *testing.T
+	servers []*redlocktest.Server
+	pods    []*pod
+	terms   atomic.Int32
+	running sync.WaitGroup
+}
+
+// app says whether an app passes its probe.
+type app func(election.Leadership) bool
+
+func healthy(election.Leadership) bool { return true }
+func sick(election.Leadership) bool    { return false }
+
+type pod struct {
+	*election.Candidate
+	nodes     []*redlocktest.Node
+	app       atomic.Pointer[app]
+	readyTerm atomic.Value
+	stop      context.CancelFunc
+}
+
+func (p *pod) set(a app) { p.app.Store(&a) }
+
+func (p *pod) check(context.Context) error {
+	if (*p.app.Load())(p.Leadership()) {
+		return nil
+	}
+	return errors.New("sick")
+}
+
+var (
+	beside    = []mode{{false, false}, {false, true}}
+	underExec = []mode{{true, false}, {true, true}}
+	everyMode = slices.Concat(beside, underExec)
+)
+
+func inModes(t *testing.T, modes []mode, test func(*world)) {
+	t.Helper()
+	for _, m := range modes {
+		t.Run("command="+strconv.FormatBool(m.command)+",kubelet="+strconv.FormatBool(m.kubelet), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &world{mode: m, t: t}
+				for i := range 3 {
+					w.servers = append(w.servers, redlocktest.NewServer(strconv.Itoa(i), time.Hour))
+				}
+				t.Cleanup(w.running.Wait)
+				test(w)
+			})
+		})
+	}
+}
+
+// start adds a Pod, and waits until it has settled.
+func (w *world) start(a app) *pod {
+	ctx, stop := context.WithCancel(w.t.Context())
+	p := &pod{stop: stop}
+	p.set(a)
+	cfg := ranking.Config{
+		Lock: "orders", Probe: probe.Spec{PeriodSeconds: 2}, Command: w.command,
+		OnReady: func(term string) { p.readyTerm.Store(term) }, OnEvent: func(election.Event) {},
+	}
+	var nodes []redlock.Node
+	for i, s := range w.servers {
+		p.nodes = append(p.nodes, s.Connect())
+		nodes = append(nodes, p.nodes[i])
+	}
+	locker, err := redlock.New(nodes, redlock.Options{
+		TTL: 10 * time.Second, StopBudget: 2500 * time.Millisecond, Identity: strconv.Itoa(len(w.pods)),
+		Clock: func() time.Duration { return time.Since(time.Unix(0, 0)) },
+	})
+	w.must(err)
+	p.Candidate, err = election.New(locker, election.Config{Lock: cfg.Lock, OnEvent: func(e election.Event) {
+		if e.Kind == election.LeaderElected {
+			w.terms.Add(1)
+		}
+	}})
+	w.must(err)
+	if cfg.Candidate, cfg.Locker = p.Candidate, locker; !w.kubelet {
+		cfg.Check = p.check
+	}
+	ranker := ranking.New(cfg)
+	if w.kubelet {
+		w.running.Go(func() { w.runKubelet(ctx, p, ranker) })
+	}
+	w.running.Go(func() { ranker.Run(ctx) })
+	w.running.Go(func() {
+		defer locker.Close()
+		w.must(p.Run(ctx))
+	})
+	w.pods = append(w.pods, p)
+	time.Sleep(15 * time.Second)
+	return p
+}
+
+// runKubelet probes every 2 s. Under podlease exec, the probe of a standby passes.
+func (w *world) runKubelet(ctx context.Context, p *pod, r *ranking.Ranker) {
+	for failures := 3; ctx.Err() == nil; time.Sleep(2 * time.Second) {
+		if failures++; p.check(ctx) == nil || w.command && !p.Leadership().Active() {
+			failures = 0
+			r.SetUnready("")
+		}
+		if failures >= 3 {
+			r.SetUnready("app")
+		}
+	}
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Error(err)
+	}
+}
+
+// expect waits, and then wants the Pod to be active after so many terms of all Pods.
+func (w *world) expect(after time.Duration, p *pod, terms int32) {
+	w.t.Helper()
+	time.Sleep(after)
+	if l := p.Leadership(); !l.Active() || w.terms.Load() != terms {
+		w.t.Fatalf("Pod %s is %s after %d terms, want active after %d", l.Identity, l.State, w.terms.Load(), terms)
+	}
+}
+
+func TestAReadyStandbyTakesOverEachTime(t *testing.T) {
+	inModes(t, everyMode, func(w *world) {
+		a, b := w.start(healthy), w.start(healthy)
+		for term := range int32(4) {
+			a.set(sick)
+			w.expect(takeOver, b, term+2)
+			a.set(healthy)
+			w.expect(15*time.Second, b, term+2)
+			a, b = b, a
+		}
+	})
+}
+
+func TestAReadyStandbyTakesOverWithoutOneNode(t *testing.T) {
+	inModes(t, everyMode, func(w *world) {
+		a, b := w.start(healthy), w.start(healthy)
+		a.nodes[0].Cut(true)
+		a.set(sick)
+		w.expect(takeOver, b, 2)
+	})
+}
+
+func TestAnUnreadyHolderKeepsItsTermWithoutASuccessor(t *testing.T) {
+	inModes(t, everyMode, func(w *world) {
+		a, paused, cutOff := w.start(healthy), w.start(healthy), w.start(healthy)
+		w.must(paused.Pause())
+		for _, n := range cutOff.nodes {
+			n.Cut(true)
+		}
+		time.Sleep(2 * time.Second)
+		a.set(sick)
+		w.expect(time.Minute, a, 1)
+		w.must(paused.Resume())
+		w.expect(takeOver, paused, 2)
+	})
+}
+
+func TestARetiredHolderKeepsItsTerm(t *testing.T) {
+	inModes(t, everyMode, func(w *world) {
+		a, _ := w.start(healthy), w.start(healthy)
+		w.must(a.Retire())
+		a.set(sick)
+		w.expect(time.Minute, a, 1)
+	})
+}
+
+func TestAnUnreadyStandbyLosesEvenAgainstTheLowestPriority(t *testing.T) {
+	inModes(t, beside, func(w *world) {
+		a, _, c, d := w.start(healthy), w.start(sick), w.start(healthy), w.start(healthy)
+		c.SetPriority(-90)
+		d.SetPriority(election.LowestPriority)
+		a.stop()
+		w.expect(10*time.Second, c, 2)
+		for _, n := range c.nodes {
+			n.Cut(true)
+		}
+		w.expect(15*time.Second, d, 3)
+	})
+}
+
+func TestAnAppThatIsReadyOnlyWhileItLeads(t *testing.T) {
+	inModes(t, everyMode, func(w *world) {
+		leads := func(l election.Leadership) bool { return l.Active() && time.Since(l.Since) > 20*time.Second }
+		a, b := w.start(leads), w.start(leads)
+		w.expect(time.Minute, a, 1)
+		w.must(a.StepDown(100 * time.Millisecond))
+		w.expect(2600*time.Millisecond, b, 2) // the stop budget, and no delay
+		w.expect(time.Minute, b, 2)
+	})
+}
+
+func TestTheRoleDoesNotCircleInAnOutage(t *testing.T) {
+	// The second app needs its database only while it leads.
+	for most, a := range map[int32]app{2: sick, 4: func(l election.Leadership) bool { return !l.Active() }} {
+		inModes(t, everyMode, func(w *world) {
+			for _, p := range []*pod{w.start(healthy), w.start(healthy), w.start(healthy)} {
+				p.set(a)
+			}
+			time.Sleep(5 * time.Minute)
+			active := slices.ContainsFunc(w.pods, func(p *pod) bool { return p.Leadership().Active() })
+			if !active || w.terms.Load() > most {
+				w.t.Errorf("active Pod: %v after %d terms, want one after at most %d", active, w.terms.Load(), most)
+			}
+		})
+	}
+}
+
+func TestAnUnreadyHolderHandsOverAgainAfterItsSuccessorIsDeleted(t *testing.T) {
+	inModes(t, beside, func(w *world) {
+		a, b := w.start(sick), w.start(healthy)
+		w.expect(0, b, 2)
+		b.stop()
+		w.expect(3*time.Second, a, 3)
+		w.expect(0, w.start(healthy), 4)
+	})
+}
+
+func TestACommandThatNeverGetsReadyHandsOverLate(t *testing.T) {
+	inModes(t, underExec, func(w *world) {
+		a, b := w.start(sick), w.start(healthy)
+		w.expect(4*time.Minute, a, 1)
+		w.expect(time.Minute, b, 2)
+		c := w.start(healthy)
+		c.SetPriority(election.LowestPriority)
+		b.stop()
+		w.expect(takeOver, c, 3)
+	})
+}
+
+func TestTheTermOfAReadyCommandIsReported(t *testing.T) {
+	inModes(t, []mode{{command: true}}, func(w *world) {
+		a := w.start(healthy)
+		if got := a.readyTerm.Load(); got != a.Leadership().Term {
+			w.t.Errorf("reported term %q, want the current one", got)
+		}
+		a.set(sick)
+		if time.Sleep(takeOver); a.readyTerm.Load() != "" {
+			w.t.Error("the failure was not reported")
+		}
+	})
+}
+
+func TestEveryStandbyNamesTheHolderAllTheTime(t *testing.T) {
+	inModes(t, []mode{{}}, func(w *world) {
+		_, lowest, paused, _ := w.start(healthy), w.start(healthy), w.start(healthy), w.start(sick)
+		lowest.SetPriority(election.LowestPriority)
+		w.must(paused.Pause())
+		time.Sleep(time.Second)
+		for range 1000 {
+			time.Sleep(97 * time.Millisecond)
+			synctest.Wait()
+			for i, p := range w.pods {
+				if holder := p.Leadership().Holder; holder != "0" {
+					w.t.Fatalf("Pod %d names the holder %q, want Pod 0", i, holder)
+				}
+			}
+		}
+	})
+}
