@@ -67,14 +67,29 @@ var _ = Describe("podlease exec in a script", func() {
 		Expect(c.readLog()).To(HaveSuffix("tee: 0\n"))
 	}, SpecTimeout(behaviour.Timeout))
 
-	It("sends SIGTERM to work under timeout", func(ctx SpecContext) {
+	DescribeTable("sends SIGTERM to work under timeout", func(ctx SpecContext, prelude string) {
 		s := sidecar("only", nodes(1), "--ttl=10s")
-		c := newLockDir().start("job", lockFiles+
+		c := newLockDir().start("job", lockFiles+prelude+
 			`timeout 50 sh -c 'trap "echo TERM; exit" TERM; echo ready; sleep 600 & wait' >>"$LOG"; true`, follow(s)...)
 		c.expectReady(ctx)
 		stepDown(ctx, s)
 		Eventually(c.running).WithContext(ctx).Should(BeFalse())
 		Expect(c.readLog()).To(ContainSubstring("ready\nTERM\n"))
+	},
+		Entry("if the script exits", ""),
+		Entry("if the script waits for it", "trap : TERM; "),
+	)
+
+	It("lets a supervisor stop its child in its own way, and sends SIGTERM to an orphan", func(ctx SpecContext) {
+		c := newLockDir().start("job", lockFiles+`exec >>"$LOG"
+work='trap "echo $0: TERM; exit" TERM; trap "echo $0: USR1; exit" USR1; echo ready; while :; do sleep 0.02; done'
+trap 'until grep -q orphan: "$LOG"; do sleep 0.02; done; kill -USR1 $!; wait; exit 3' TERM
+(setsid sh -c "$work" orphan; true) &
+setsid sh -c "$work" child & wait`, contend("me", nodes(1))...)
+		Eventually(c.readLog).WithContext(ctx).Should(HaveSuffix("ready\nready\n"))
+		Expect(c.Signal(syscall.SIGTERM)).To(Succeed())
+		c.expectExitCode(ctx, 3)
+		Expect(c.readLog()).To(HaveSuffix("ready\norphan: TERM\nchild: USR1\n"))
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("gives its command the files, signals and arguments that it has without podlease", func(ctx SpecContext) {

@@ -39,6 +39,7 @@ func TestExec(t *testing.T) {
 
 var _ = BeforeSuite(func(ctx SpecContext) {
 	SetDefaultEventuallyTimeout(behaviour.Timeout)
+	EnforceDefaultTimeoutsWhenUsingContexts()
 	SetDefaultEventuallyPollingInterval(2 * time.Millisecond)
 	if *programs != "" {
 		in := func(name string) sidecartest.Program { return sidecartest.Program(filepath.Join(*programs, name)) }

@@ -26,8 +26,9 @@ const (
 	ctrlC, ctrlS, ctrlZ = "\x03", "\x13", "\x1a"
 	// guarded is what a user types to run the terminal's job under podlease exec.
 	guarded = `$EXEC -- bash -c "$JOB"`
-	// works writes all the time, also from another session.
-	works = lockFiles + `work='while echo work >>"$LOG"; do sleep 0.02; done'
+	// works writes all the time, also from another session. Without its trap, bash ignores a Ctrl-C
+	// that comes just after the end of a sleep.
+	works = lockFiles + `trap exit INT; work='while echo work >>"$LOG"; do sleep 0.02; done'
 setsid sh -c "echo ready >>$LOG; $work" & seq 100; eval "$work"`
 	// prompts asks the user, as ssh and sudo do.
 	prompts = lockFiles + `echo ready >>"$LOG"; read -r word </dev/tty; echo "got $word" >>"$LOG"`

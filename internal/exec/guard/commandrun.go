@@ -168,7 +168,7 @@ func (r *commandRun) extend(a Reply) {
 
 // end ends the term.
 func (r *commandRun) end(reason string) {
-	r.over = true
+	r.over, r.activeUntil = true, min(r.activeUntil, r.Clock())
 	select {
 	case <-r.processes.Main(): // the command exited by itself before the term ended
 	default:

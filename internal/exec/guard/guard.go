@@ -118,7 +118,7 @@ type Command interface {
 type ProcessTree interface { //nolint:interfacebloat // three orders and three results
 	// SetDeadline replaces the deadline, which the tree enforces even if the guard is frozen.
 	SetDeadline(d Deadline)
-	// Signal sends a signal to the command. SIGTERM and SIGCONT reach all processes.
+	// Signal sends a signal to the command. SIGTERM reaches all processes before SIGKILL is due.
 	Signal(sig syscall.Signal)
 	// Kill sends SIGKILL to all processes. It returns an error if it may not kill one of them.
 	Kill() error

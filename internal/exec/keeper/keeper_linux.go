@@ -6,6 +6,7 @@ import (
 	"os/signal"
 	"runtime"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -58,10 +59,11 @@ type keeper struct {
 	deadline guard.Deadline
 	status   status
 
-	expired   bool // the time to stop has passed, so no order extends the deadline
-	sentTERM  bool
-	skipTERM  bool // the keeper has sent the SIGTERM that the guard is about to order
-	suspended bool
+	expired     bool // the time to stop has passed, so no order extends the deadline
+	sentTERM    bool
+	skipTERM    bool  // the keeper has sent the SIGTERM that the guard is about to order
+	withoutTERM []int // the processes that spreadTERM has yet to signal
+	suspended   bool
 }
 
 // run starts the command, and returns when all its processes have exited.
@@ -83,8 +85,7 @@ func (k *keeper) run(l launch) (err error) {
 	}
 	var next order
 	for reported := (status{}); reap(k.childChanged); reported = k.status {
-		k.enforce()
-		k.carryOut(next)
+		k.alarm.Set(k.step(boottime.Now(), next))
 		if next != (order{}) || k.status != reported {
 			k.guard.send(k.status)
 		}
@@ -143,26 +144,31 @@ func (k *keeper) moveDeadline(to guard.Deadline) {
 	k.deadline = to
 }
 
-// enforce sends the signals that are due, and sets the alarm.
-func (k *keeper) enforce() {
-	now, due := boottime.Now(), min(k.deadline.Stop, k.deadline.Kill)
-	if now < due {
-		k.alarm.Set(due)
-		return
-	}
-	first := !k.expired
-	if first {
+// step sends the signals that are due, and then those of an order. So a resumed job cannot act after
+// its deadline. It returns the time of the next step.
+func (k *keeper) step(now time.Duration, o order) time.Duration {
+	stop, kill := min(k.deadline.Stop, k.deadline.Kill), k.deadline.Kill
+	expires := now >= stop && !k.expired
+	if expires {
 		k.expired, k.status.Interrupted = true, !k.status.Exited
 	}
-	if now >= k.deadline.Kill {
+	if now >= kill {
 		k.signal(syscall.SIGKILL)
-		k.alarm.Set(now + guard.KillInterval)
-		return
+		return now + guard.KillInterval
 	}
-	if first {
+	if expires {
 		k.askToExit()
 	}
-	k.alarm.Set(k.deadline.Kill)
+	k.carryOut(o)
+	k.spreadTERM(k.status.Exited || now >= stop+(kill-stop)/2)
+	next := stop
+	if k.expired {
+		next = kill
+	}
+	if len(k.withoutTERM) > 0 { // the kernel does not report an adoption
+		return min(next, now+guard.KillInterval)
+	}
+	return next
 }
 
 // askToExit sends no second SIGTERM, because some programs then exit without cleaning up.
@@ -180,46 +186,10 @@ func (k *keeper) carryOut(o order) {
 		k.signal(syscall.Signal(o.Signal))
 	case suspendJob:
 		k.suspended = true
-		k.send(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
+		k.signalAll(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
 	case resumeJob:
 		k.suspended = false
 		k.signal(syscall.SIGCONT)
 	case noAction:
-	}
-}
-
-// signal sends the signals that end the command to all its processes. Other signals go to the
-// command's group, like those of a terminal.
-func (k *keeper) signal(sig syscall.Signal) {
-	switch {
-	case sig == syscall.SIGTERM && k.skipTERM:
-		k.skipTERM = false
-	case sig == syscall.SIGTERM, sig == syscall.SIGKILL, sig == syscall.SIGCONT, k.status.Exited:
-		k.sentTERM = k.sentTERM || sig == syscall.SIGTERM
-		k.send(sig, sig)
-	default:
-		_ = syscall.Kill(-int(k.status.PID), sig)
-	}
-}
-
-// send sends one signal to each process. It lists them first, so that a process that a handler
-// starts to clean up gets none.
-func (k *keeper) send(toGroup, toOthers syscall.Signal) {
-	group := int(k.status.PID)
-	// The kernel may give the number of an empty group to another process.
-	inUse := !k.status.Exited || !procUsable()
-	var others []int
-	for _, pid := range descendants(os.Getpid(), nil) {
-		if groupOf(pid) == group {
-			inUse = true
-			continue
-		}
-		others = append(others, pid)
-	}
-	if inUse {
-		_ = syscall.Kill(-group, toGroup)
-	}
-	for _, pid := range others {
-		_ = syscall.Kill(pid, toOthers)
 	}
 }

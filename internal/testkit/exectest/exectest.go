@@ -18,12 +18,16 @@ type Journal string
 // NewJournal returns an empty journal.
 func NewJournal(tb testing.TB) Journal {
 	tb.Helper()
-	return Journal(filepath.Join(tb.TempDir(), "journal"))
+	dir := filepath.Join(tb.TempDir(), "open")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		tb.Fatalf("exectest: %v", err)
+	}
+	tb.Cleanup(func() { _ = os.Rename(dir, dir+"-ended") }) // a late write must not create the file again
+	return Journal(filepath.Join(dir, "journal"))
 }
 
 // Worker returns a command whose processes keep appending their fencing token to the journal. They
-// ignore SIGTERM, and one is an orphan in its own session. They end when the test has removed the
-// journal's directory.
+// ignore SIGTERM, and one is an orphan in its own session. They end with the test.
 func (j Journal) Worker() []string {
 	const script = `trap "" TERM
 work='while echo $PODLEASE_FENCING_TOKEN >>"$0"; do sleep 0.02; done'
