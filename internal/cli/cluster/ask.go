@@ -25,6 +25,17 @@ type Answer struct {
 	Err error
 }
 
+// LacksQuorum reports whether the sidecar has answered that it reaches too few eligible nodes.
+func (a Answer) LacksQuorum() bool {
+	reached := 0
+	for _, n := range a.Nodes {
+		if n.OK {
+			reached++
+		}
+	}
+	return reached < a.Quorum.Needed
+}
+
 // Ask asks the sidecars of all candidates through the API server. The answers are in the same
 // order.
 func (c *Cluster) Ask(ctx context.Context, candidates []Candidate) []Answer {

@@ -5,7 +5,9 @@ import (
 	"net/http"
 
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
+	appsv1 "k8s.io/api/apps/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,14 +27,7 @@ var (
 	MutatingWebhooks          = admissionregistrationv1.SchemeGroupVersion.WithResource("mutatingwebhookconfigurations")
 )
 
-// The kinds of workloads. They are only for ListMetadata, because the scheme below does not know
-// them.
-var (
-	Deployments  = schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "deployments"}
-	StatefulSets = schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "statefulsets"}
-)
-
-// objects has a client for each group of the kinds above. The clientset of client-go supports all
+// objects has a client for each group that the tool reads. The clientset of client-go supports all
 // kinds, but adds 25 MB to the program.
 type objects struct {
 	clients map[schema.GroupVersion]rest.Interface
@@ -43,6 +38,7 @@ func newObjects(rc *rest.Config, client *http.Client) (*objects, error) {
 	scheme := runtime.NewScheme()
 	kinds := runtime.SchemeBuilder{
 		admissionregistrationv1.AddToScheme, authorizationv1.AddToScheme, corev1.AddToScheme, discoveryv1.AddToScheme,
+		appsv1.AddToScheme, batchv1.AddToScheme,
 	}
 	if err := kinds.AddToScheme(scheme); err != nil {
 		return nil, err

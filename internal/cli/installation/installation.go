@@ -6,11 +6,13 @@ package installation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
 	"github.com/podlease/podlease/internal/placement"
@@ -32,6 +34,7 @@ const (
 	rightsMissing           = "rights-missing"
 	rolloutHangs            = "rollout-hangs"
 	secretMissing           = "secret-missing"
+	serviceHasNoEndpoint    = "service-has-no-endpoint"
 	serviceSelectsNoPod     = "service-selects-no-pod"
 	sidecarDoesNotAnswer    = "sidecar-does-not-answer"
 	sidecarDoesNotRun       = "sidecar-does-not-run"
@@ -40,6 +43,7 @@ const (
 	webhookCallFailed       = "webhook-call-failed"
 	webhookMissing          = "webhook-missing"
 	webhookWithoutEndpoints = "webhook-without-endpoints"
+	workloadWarning         = "workload-warning"
 	wrongRoleLabel          = "wrong-role-label"
 )
 
@@ -49,7 +53,7 @@ func Problems() []string {
 		certificateExpires, duplicateActiveLabel, noActivePod, nodeListsDiffer, notChecked, redisNodeDown,
 		redisPodsShareNode, redisQuorumLost, rightsMissing, rolloutHangs, secretMissing, serviceSelectsNoPod,
 		sidecarDoesNotAnswer, sidecarDoesNotRun, sidecarMissing, versionsDiffer, webhookCallFailed,
-		webhookMissing, webhookWithoutEndpoints, wrongRoleLabel,
+		webhookMissing, webhookWithoutEndpoints, wrongRoleLabel, serviceHasNoEndpoint, workloadWarning,
 	}
 }
 
@@ -62,6 +66,9 @@ type examination struct {
 	candidates []cluster.Candidate
 	answers    []cluster.Answer
 	components []*corev1.Pod // the Pods of the controller and of Redis that the chart deploys
+	services   []*corev1.Service
+	workloads  []cluster.Workload
+	roleLabels []string // the default key, and then the other keys that sidecars use
 
 	diagnosis survey.Diagnosis
 }
@@ -78,15 +85,18 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 		return e.diagnosis, err
 	}
 	e.answers = k.Ask(ctx, e.candidates)
+	e.findRoleLabels()
 	e.check(ctx, "components", e.findComponents)
+	e.check(ctx, "services", e.findServices)
+	e.check(ctx, "workloads", e.findWorkloads)
 	e.check(ctx, "sidecars", e.sidecars)
 	e.check(ctx, "secrets", e.secrets)
 	e.check(ctx, "redis", e.redisNodes)
 	e.check(ctx, "roles", e.roles)
 	e.check(ctx, "rollouts", e.rollouts)
-	e.check(ctx, "services", e.services)
+	e.check(ctx, "services", e.endpoints)
 	e.check(ctx, "injection", e.injection)
-	e.check(ctx, "workloads", e.workloads)
+	e.check(ctx, "workloads", e.findings)
 	e.check(ctx, "webhook", e.webhook)
 	e.check(ctx, "certificate", e.certificate)
 	e.check(ctx, "rights", e.rights)
@@ -111,6 +121,25 @@ func (e *examination) findCandidates(ctx context.Context) (err error) {
 func (e *examination) findComponents(ctx context.Context) (fit string, err error) {
 	e.components, err = e.Pods(ctx, "", placement.Selector)
 	return "", err
+}
+
+func (e *examination) findServices(ctx context.Context) (fit string, err error) {
+	e.services, err = e.Services(ctx, e.namespace)
+	return "", err
+}
+
+func (e *examination) findWorkloads(ctx context.Context) (fit string, err error) {
+	e.workloads, err = e.Workloads(ctx, e.namespace)
+	return "", err
+}
+
+func (e *examination) findRoleLabels() {
+	e.roleLabels = []string{annotations.Role}
+	for _, c := range e.candidates {
+		if !slices.Contains(e.roleLabels, c.RoleLabel()) {
+			e.roleLabels = append(e.roleLabels, c.RoleLabel())
+		}
+	}
 }
 
 // check runs a check. If the check reports no problem, it adds the text fit as a finding.

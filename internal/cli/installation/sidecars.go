@@ -107,13 +107,7 @@ func (e *examination) redisNodes(ctx context.Context) (fit string, err error) {
 	}
 	var lost []string
 	for i, a := range e.answers {
-		reached := 0
-		for _, n := range a.Nodes {
-			if n.OK {
-				reached++
-			}
-		}
-		if a.Err == nil && reached < a.Quorum.Needed {
+		if a.LacksQuorum() {
 			lost = append(lost, e.candidates[i].ID())
 		}
 	}
@@ -228,7 +222,7 @@ func (e *examination) injection(ctx context.Context) (fit string, err error) {
 }
 
 // wantsSidecar reports whether an object asks for the sidecar.
-func wantsSidecar(o *metav1.PartialObjectMetadata) bool {
-	wanted, _ := podsettings.Wanted(podsettings.Metadata{Annotations: o.Annotations, Labels: o.Labels})
+func wantsSidecar(o metav1.Object) bool {
+	wanted, _ := podsettings.Wanted(podsettings.Metadata{Annotations: o.GetAnnotations(), Labels: o.GetLabels()})
 	return wanted
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/prometheus/common/model"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -80,17 +79,8 @@ func (e *examination) hasEndpoint(ctx context.Context, hook *admissionregistrati
 	if service == nil {
 		return true, nil
 	}
-	list, ofService := &discoveryv1.EndpointSliceList{}, discoveryv1.LabelServiceName+"="+service.Name
-	err := e.List(ctx, cluster.EndpointSlices, service.Namespace, metav1.ListOptions{LabelSelector: ofService}, list)
-	if err != nil {
-		return false, err
-	}
-	for _, s := range list.Items {
-		for _, endpoint := range s.Endpoints {
-			if endpoint.Conditions.Ready == nil || *endpoint.Conditions.Ready {
-				return true, nil
-			}
-		}
+	if ready, err := e.HasReadyEndpoint(ctx, service.Namespace, service.Name, true); ready || err != nil {
+		return ready, err
 	}
 	const controllers = " --selector app.kubernetes.io/component=controller --namespace "
 	advice := "check why no controller is Ready: kubectl describe pods" + controllers + service.Namespace

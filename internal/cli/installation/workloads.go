@@ -1,19 +1,17 @@
 package installation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-
-	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
+	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/podsettings"
 )
 
 // rollouts looks for workloads whose new command failed.
@@ -32,66 +30,71 @@ func (e *examination) rollouts(context.Context) (fit string, err error) {
 	return "", nil
 }
 
-// services looks for Services that should reach an active Pod, but whose other labels fit no Pod
-// with a sidecar.
-func (e *examination) services(ctx context.Context) (fit string, err error) {
-	services, err := e.Services(ctx, e.namespace)
-	if err != nil {
-		return "", err
+// findings runs the checks that the webhook runs at apply. It also sees the Services, and the
+// warnings about Pods, which only a controller received.
+func (e *examination) findings(ctx context.Context) (fit string, err error) {
+	facts := injection.Cluster{Minor: e.Minor(ctx), Services: e.services}
+	roleLabels := map[string]string{} // by workload
+	for _, c := range e.candidates {
+		roleLabels[c.Workload] = c.RoleLabel()
 	}
-	found := 0
-	for _, s := range services {
-		key, ok := e.roleLabelIn(s)
-		if !ok {
+	for _, w := range e.workloads {
+		if wantsSidecar(w.Own) && !wantsSidecar(&w.Template) {
+			e.report(sidecarMissing, survey.Warning, fmt.Sprintf("move the annotation to %s.metadata.annotations", w.Path),
+				"%s has the annotation podlease.io/inject itself, and no Pod with the sidecar", w.ID())
 			continue
 		}
-		found++
-		others := maps.Clone(s.Spec.Selector)
-		delete(others, key)
-		selector := labels.SelectorFromSet(others)
-		if !slices.ContainsFunc(e.candidates, func(c cluster.Candidate) bool {
-			return c.Namespace == s.Namespace && selector.Matches(labels.Set(c.Labels))
-		}) {
-			e.report(serviceSelectsNoPod, survey.Warning, "correct the selector of the Service",
-				"the Service %s/%s has no endpoint: no Pod with a sidecar has the labels %s",
-				s.Namespace, s.Name, labels.FormatLabels(others))
-		}
+		facts.RoleLabel = cmp.Or(roleLabels[w.ID()], e.roleLabels[len(e.roleLabels)-1])
+		e.review(w, facts)
 	}
-	if found == 0 {
-		return "", nil
-	}
-	return fmt.Sprintf("%d Services select Pods with a sidecar", found), nil
-}
-
-// roleLabelIn returns the role label in the selector of a Service that selects the active Pod.
-func (e *examination) roleLabelIn(s *corev1.Service) (key string, ok bool) {
-	keys := []string{annotations.Role}
-	for _, c := range e.candidates {
-		keys = append(keys, c.RoleLabel())
-	}
-	for _, key := range keys {
-		if s.Spec.Selector[key] == annotations.RoleActive {
-			return key, true
-		}
-	}
-	return "", false
-}
-
-// workloads looks for workloads with the annotation podlease.io/inject in the wrong place.
-func (e *examination) workloads(ctx context.Context) (fit string, err error) {
-	for _, kind := range []schema.GroupVersionResource{cluster.Deployments, cluster.StatefulSets} {
-		objects, err := e.ListMetadata(ctx, kind, e.namespace, metav1.ListOptions{})
-		if err != nil {
-			return "", err
-		}
-		for _, o := range objects {
-			name := o.Namespace + "/" + o.Name
-			owns := func(c cluster.Candidate) bool { return c.Workload == name }
-			if wantsSidecar(o) && !slices.ContainsFunc(e.candidates, owns) {
-				e.report(sidecarMissing, survey.Warning, "move the annotation to spec.template.metadata.annotations",
-					"%s has the annotation podlease.io/inject itself, and no Pod with the sidecar", name)
-			}
+	for i, c := range e.candidates {
+		if i == 0 || e.candidates[i-1].Lock != c.Lock {
+			status, _ := injection.ReadStatus(c.Annotations)
+			e.addFindings("Pod "+c.ID(), status.Findings())
 		}
 	}
 	return "", nil
+}
+
+// review reports the findings of a workload, and the other warnings of a trial injection. Most users
+// cannot read the controller's settings, so the trial allows all that an installation can allow.
+func (e *examination) review(w cluster.Workload, facts injection.Cluster) {
+	subject, findings := w.Kind+" "+w.ID(), w.Findings(facts)
+	e.addFindings(subject, findings)
+	settings := injection.Settings{
+		Installation: podsettings.Installation{
+			RoleLabel: facts.RoleLabel, CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
+		},
+		KubernetesMinor: facts.Minor, Image: "sidecar", ToolImage: "tool",
+		Quorums: map[string]injection.Quorum{podsettings.QuorumOf(w.Template.Annotations): {Nodes: []string{"redis"}}},
+	}
+	meta := podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
+	typos := podsettings.Unknown(meta, settings.Installation)
+	for _, text := range injection.CheckWorkload(w.Workload, settings).Warnings {
+		c := survey.Check{
+			Name: workloadWarning, Verdict: survey.Fit, Found: subject + ": " + text, Docs: runbook + workloadWarning,
+		}
+		if slices.Contains(typos, text) {
+			c.Verdict = survey.Warning
+		}
+		if !slices.ContainsFunc(findings, func(f injection.Finding) bool { return f.String() == text }) {
+			e.diagnosis.Add(c)
+		}
+	}
+}
+
+// tradeOffs are the findings that users may accept for good, so they do not change the exit code.
+var tradeOffs = []injection.FindingKind{injection.WaitTimesOut, injection.TrialGap}
+
+func (e *examination) addFindings(subject string, findings []injection.Finding) {
+	for _, f := range findings {
+		verdict := survey.Warning
+		if slices.Contains(tradeOffs, f.Kind) {
+			verdict = survey.Fit
+		}
+		e.diagnosis.Add(survey.Check{
+			Name: string(f.Kind), Verdict: verdict, Found: subject + ": " + f.Problem, Advice: f.Remedy,
+			Docs: runbook + workloadWarning,
+		})
+	}
 }

@@ -109,20 +109,19 @@ func createService(ctx context.Context, namespace, name string, selector map[str
 	services := admin.CoreV1().Services(namespace)
 	_, err := services.Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Selector: selector},
+		Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}, Selector: selector},
 	}, metav1.CreateOptions{})
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(func(ctx context.Context) error { return services.Delete(ctx, name, metav1.DeleteOptions{}) })
 }
 
-// createAnnotatedDeployment creates a Deployment until the end of the spec. Not its template, but
-// the Deployment itself asks for the sidecar.
-func createAnnotatedDeployment(ctx context.Context, namespace, name string) {
+// createDeployment creates a Deployment until the end of the spec.
+func createDeployment(ctx context.Context, namespace, name string, change func(*appsv1.Deployment)) {
 	GinkgoHelper()
 	deployments := admin.AppsV1().Deployments(namespace)
 	app := map[string]string{"app": name}
-	_, err := deployments.Create(ctx, &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"podlease.io/inject": "true"}},
+	d := &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: appsv1.DeploymentSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: app},
 			Template: corev1.PodTemplateSpec{
@@ -130,7 +129,9 @@ func createAnnotatedDeployment(ctx context.Context, namespace, name string) {
 				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}}},
 			},
 		},
-	}, metav1.CreateOptions{})
+	}
+	change(d)
+	_, err := deployments.Create(ctx, d, metav1.CreateOptions{})
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(func(ctx context.Context) error { return deployments.Delete(ctx, name, metav1.DeleteOptions{}) })
 }
@@ -192,7 +193,10 @@ var _ = Describe("podlease doctor", func() {
 		}}.create(ctx)
 		createService(ctx, ns, "typo", map[string]string{"app": "wbe", "podlease.io/role": "active"})
 		createService(ctx, ns, "fits", map[string]string{"pod-template-hash": "5d", "podlease.io/role": "active"})
-		createAnnotatedDeployment(ctx, ns, "outside")
+		createEndpoint(ctx, ns, "fits", true)
+		createDeployment(ctx, ns, "outside", func(d *appsv1.Deployment) {
+			d.Annotations = map[string]string{"podlease.io/inject": "true"}
+		})
 		installWebhook(ctx, admissionregistrationv1.WebhookClientConfig{
 			Service: &admissionregistrationv1.ServiceReference{Namespace: "podlease-system", Name: "podlease-webhook"},
 		})

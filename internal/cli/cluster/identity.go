@@ -1,0 +1,29 @@
+package cluster
+
+import (
+	"path"
+	"strings"
+
+	"github.com/podlease/podlease/internal/annotations"
+)
+
+// IsActive reports what the sidecar has answered, or else what the role label says.
+func (c Candidate) IsActive(a Answer) bool {
+	if a.Err == nil {
+		return a.Active
+	}
+	return c.Label() == annotations.RoleActive
+}
+
+// HasIdentity reports whether other candidates know the Pod by this name.
+func (c Candidate) HasIdentity(identity string, a Answer) bool {
+	if a.Err == nil {
+		return identity == a.Identity
+	}
+	return identity == c.flag("identity") || identity == path.Join(c.flag("cluster-name"), c.ID())
+}
+
+// MayShareLock reports whether the Pod is set up for candidates in other clusters or namespaces.
+func (c Candidate) MayShareLock() bool {
+	return c.flag("cluster-name") != "" || strings.HasPrefix(c.Lock, annotations.SharedLocks)
+}
