@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+
+	"github.com/podlease/podlease/internal/sidecarclient"
 )
 
 // connect keeps the request of a podlease exec open for as long as that program runs.
 func connect(w http.ResponseWriter, r *http.Request, commands Commands) {
-	id := r.Header.Get(CommandHeader)
+	id := r.Header.Get(sidecarclient.CommandHeader)
 	disconnect, ok := commands.Connect(id)
 	if !ok {
 		tooManyCommands(w)
@@ -24,7 +26,7 @@ func connect(w http.ResponseWriter, r *http.Request, commands Commands) {
 // commandRuns keeps a request open for as long as a process of the command lives. It counts the
 // command before it checks the term, so the candidate cannot release the lease between both.
 func (c *control) commandRuns(w http.ResponseWriter, r *http.Request, commands Commands) {
-	end, ok := commands.Begin(r.Header.Get(CommandHeader))
+	end, ok := commands.Begin(r.Header.Get(sidecarclient.CommandHeader))
 	if !ok {
 		tooManyCommands(w)
 		return
@@ -56,5 +58,5 @@ func (c *control) commandEnded(w http.ResponseWriter, r *http.Request, verbs Ver
 		writeProblem(w, http.StatusBadRequest, text)
 		return
 	}
-	c.answer(w, verbs.CommandEnded(failed, commands.OthersRun(r.Header.Get(CommandHeader))))
+	c.answer(w, verbs.CommandEnded(failed, commands.OthersRun(r.Header.Get(sidecarclient.CommandHeader))))
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -57,7 +58,7 @@ func NewControlHandler(source Source, verbs Verbs, commands Commands) http.Handl
 		"/v1/retire": c.withoutQuery(verbs.Retire),
 		"/v1/stopped": func(w http.ResponseWriter, r *http.Request) {
 			c.withoutQuery(func() error {
-				if commands.OthersRun(r.Header.Get(CommandHeader)) {
+				if commands.OthersRun(r.Header.Get(sidecarclient.CommandHeader)) {
 					return &election.RefusedError{
 						Reason: "another podlease exec may run a command: a hand-over takes the stop budget",
 					}
@@ -67,7 +68,7 @@ func NewControlHandler(source Source, verbs Verbs, commands Commands) http.Handl
 		},
 		"/v1/command": func(w http.ResponseWriter, r *http.Request) { connect(w, r, commands) },
 		"/v1/command/alive": func(w http.ResponseWriter, r *http.Request) {
-			commands.Alive(r.Header.Get(CommandHeader))
+			commands.Alive(r.Header.Get(sidecarclient.CommandHeader))
 			c.answer(w, nil)
 		},
 		"/v1/command/running": func(w http.ResponseWriter, r *http.Request) { c.commandRuns(w, r, commands) },

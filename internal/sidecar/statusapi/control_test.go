@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -149,7 +150,7 @@ func TestHandOverDoesNotEndEarlyWhileAnotherCommandMayRun(t *testing.T) {
 		"one-of-two": {http.StatusConflict, []string{"ended true true"}},
 	} {
 		h, v := newControl()
-		command := header(statusapi.CommandHeader, id)
+		command := header(sidecarclient.CommandHeader, id)
 		if w := request(h, http.MethodPost, "/v1/stopped", command); w.Code != want.stopped {
 			t.Errorf("%s: status %d, want %d", id, w.Code, want.stopped)
 		}

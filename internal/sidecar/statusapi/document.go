@@ -10,29 +10,19 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// The headers of replies and requests.
-const (
-	FencingTokenHeader = sidecarclient.FencingTokenHeader
-	StopBudgetHeader   = sidecarclient.StopBudgetHeader
-	CommandHeader      = sidecarclient.CommandHeader
-)
-
 // WithStopBudget adds the stop budget to every reply of a handler.
 func WithStopBudget(handler http.Handler, budget time.Duration) http.Handler {
 	text := budget.String()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(StopBudgetHeader, text)
+		w.Header().Set(sidecarclient.StopBudgetHeader, text)
 		handler.ServeHTTP(w, r)
 	})
 }
 
-// Document is the leadership document, the body of most answers.
-type Document = sidecarclient.Document
-
 // NewDocument converts l. A standby's document has no fencing token and no validity, even if l
 // has them.
-func NewDocument(l election.Leadership) Document {
-	d := Document{
+func NewDocument(l election.Leadership) sidecarclient.Document {
+	d := sidecarclient.Document{
 		Lock: l.Lock, Identity: l.Identity, RunID: l.RunID, Role: string(election.Standby), Holder: l.Holder, Term: l.Term,
 		Since: sidecarclient.Time{Time: l.Since}, AsOf: sidecarclient.Time{Time: l.AsOf},
 		Draining: l.Draining, State: string(l.State), Reason: l.Reason, Quorum: sidecarclient.Quorum(l.Quorum),
@@ -48,7 +38,7 @@ func NewDocument(l election.Leadership) Document {
 // writeLeadership writes the document of l. Callers read l after they have read the request.
 func writeLeadership(w http.ResponseWriter, status int, l election.Leadership) {
 	if l.Active() && l.FencingToken != 0 {
-		w.Header().Set(FencingTokenHeader, strconv.FormatUint(l.FencingToken, 10))
+		w.Header().Set(sidecarclient.FencingTokenHeader, strconv.FormatUint(l.FencingToken, 10))
 	}
 	writeJSON(w, status, NewDocument(l))
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -118,4 +118,4 @@ func decode[T any](t *testing.T, body []byte) T {
 	return v
 }
 
-type document = statusapi.Document
+type document = sidecarclient.Document
