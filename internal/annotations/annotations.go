@@ -47,6 +47,7 @@ const (
 	PriorityLimit = Prefix + "priority-limit"
 	SavedPriority = Prefix + "saved-priority"
 	LockPaused    = Prefix + "lock-paused"
+	Turn          = Prefix + "turn"
 )
 
 // SharedLocks begins the names of locks that several namespaces share. No namespace has such a
@@ -91,6 +92,9 @@ const (
 	OnDeleteRetire   = "retire"
 	OnDeleteStepDown = "step-down"
 	OnDeleteDrain    = "drain"
+
+	TurnFirst = "first"
+	TurnLast  = "last"
 
 	CopyStandby = "standby"
 	CopyContend = "contend"

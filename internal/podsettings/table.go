@@ -135,7 +135,8 @@ var table = []Key{
 	},
 	{
 		Name: annotations.StepDown, Author: Live, Default: "–",
-		Meaning: "Each new value makes the Pod, if it is active, hand over once.",
+		Meaning: "Each new value makes the Pod, if it is active, hand over once. " +
+			"It then does not contend for 5 s, or for ttl/3 + 1 s if that is longer.",
 		Allowed: "any text, for example a time",
 	},
 	{
@@ -167,6 +168,11 @@ var table = []Key{
 	{
 		Name: annotations.Unready, Author: Podlease,
 		Meaning: "The containers that the kubelet calls unready, if the sidecar cannot check that itself.",
+	},
+	{
+		Name: annotations.Turn, Author: Podlease,
+		Meaning: "During `podlease step-down --to`: whether the standby contends `first` or `last`, whatever its " +
+			"priority is. Each value counts for about two minutes.",
 	},
 	{
 		Name: annotations.Reason, Author: Podlease,

@@ -10,11 +10,6 @@ import (
 	"github.com/podlease/podlease/internal/timing"
 )
 
-// stepDownPause is how long a candidate does not contend after the annotation asked it to step
-// down. That is enough for a standby to acquire the lease. If the standby then fails, for
-// example in the trial of a new revision (docs/exec.md), the candidate soon takes over again.
-const stepDownPause = 5 * time.Second
-
 // Controls has the methods that Settings calls when an annotation changes. *election.Candidate
 // implements them.
 type Controls interface {
@@ -29,7 +24,10 @@ type Settings struct {
 	controls Controls
 	log      logr.Logger
 
+	ttl             time.Duration
 	defaultPriority int
+	userPriority    int // the last allowed value of the annotation
+	turn            turn
 	applied         bool // at least once
 	stepDown        string
 	paused          bool
@@ -39,17 +37,19 @@ type Settings struct {
 
 // NewSettings returns Settings for a candidate. The priority applies unless an annotation has
 // another one.
-func NewSettings(controls Controls, priority int, log logr.Logger) *Settings {
+func NewSettings(controls Controls, priority int, ttl time.Duration, log logr.Logger) *Settings {
 	return &Settings{
-		controls: controls, log: log,
-		defaultPriority: priority, priority: priority, refused: map[string]string{},
+		controls: controls, log: log, ttl: ttl,
+		defaultPriority: priority, userPriority: priority, priority: priority, refused: map[string]string{},
 	}
 }
 
 // Apply applies the annotations that have changed since the last call. The first call ignores the
 // step-down annotation, because an earlier run of the sidecar has followed it.
 func (s *Settings) Apply(annotated map[string]string) {
-	s.applyPriority(annotated[annotations.Priority])
+	s.readPriority(annotated[annotations.Priority])
+	s.turn.see(annotated[annotations.Turn], !s.applied)
+	s.applyPriority(s.turn.priority(s.userPriority))
 	s.applyPaused(annotated[annotations.Paused])
 	s.applyStepDown(annotated[annotations.StepDown])
 	s.applied = true
@@ -58,7 +58,7 @@ func (s *Settings) Apply(annotated map[string]string) {
 func (s *Settings) applyStepDown(value string) {
 	if s.applied && value != "" && value != s.stepDown {
 		s.log.Info("step-down requested: the annotation has a new value", "annotation", annotations.StepDown, "value", value)
-		s.report(annotations.StepDown, s.controls.StepDown(stepDownPause))
+		s.report(annotations.StepDown, s.controls.StepDown(stepDownPause(s.ttl)))
 	}
 	s.stepDown = value
 }
@@ -82,7 +82,7 @@ func (s *Settings) applyPaused(value string) {
 	s.report(annotations.Paused, s.controls.Resume())
 }
 
-func (s *Settings) applyPriority(value string) {
+func (s *Settings) readPriority(value string) {
 	priority := s.defaultPriority
 	if value != "" {
 		p, err := strconv.Atoi(value)
@@ -93,6 +93,10 @@ func (s *Settings) applyPriority(value string) {
 		s.warn(annotations.Priority, value, timing.Priority(p).Warnings())
 		priority = timing.Priority(p).Effective()
 	}
+	s.userPriority = priority
+}
+
+func (s *Settings) applyPriority(priority int) {
 	if priority == s.priority {
 		return
 	}

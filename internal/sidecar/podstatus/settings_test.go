@@ -75,7 +75,7 @@ func TestLiveSettings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := &verbs{err: &election.RefusedError{Reason: "standby"}}
-			s := NewSettings(v, -5, logr.Discard())
+			s := NewSettings(v, -5, 10*time.Second, logr.Discard())
 			for _, a := range tc.seen {
 				s.Apply(a)
 			}
@@ -89,7 +89,7 @@ func TestLiveSettings(t *testing.T) {
 func TestWrongLiveSettingIsLoggedOnce(t *testing.T) {
 	var lines []string
 	log := funcr.New(func(_, args string) { lines = append(lines, args) }, funcr.Options{})
-	s := NewSettings(&verbs{}, 0, log)
+	s := NewSettings(&verbs{}, 0, 10*time.Second, log)
 	for range 3 {
 		s.Apply(map[string]string{annotations.Priority: "high", annotations.Paused: "maybe"})
 	}

@@ -114,7 +114,7 @@ func (k *kubernetes) podinfo(
 	if opt.PodinfoDir == "" {
 		return nil
 	}
-	live := podstatus.NewSettings(candidate, opt.Priority, log)
+	live := podstatus.NewSettings(candidate, opt.Priority, opt.Lease.TTL, log)
 	copies := podstatus.CopyCheck{Injected: opt.Injected, Log: log}
 	return &podstatus.Watch{Dir: opt.PodinfoDir, Log: log, OnChange: func(p podstatus.Podinfo) {
 		live.Apply(copies.Annotations(p))
