@@ -138,7 +138,7 @@ e2e: image sample-image ## Run the short end-to-end tests on a new three-node cl
 	hack/e2e smoke
 
 .PHONY: e2e-full
-e2e-full: image sample-image ## Run all end-to-end tests, and write the results to test/e2e/RESULTS.md
+e2e-full: image sample-image ## Run all end-to-end tests, and write the results to build/e2e-full.md
 	hack/e2e full
 
 ##@ Build images

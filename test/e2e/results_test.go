@@ -16,19 +16,19 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// `make e2e-full` writes the measured values to a file of the repository.
+// hack/e2e asks for the measured values in a file under build/.
 var _ = ReportAfterSuite("results", func(suite Report) {
 	path := os.Getenv("PODLEASE_E2E_RESULTS")
 	if path == "" {
 		return
 	}
 	var out bytes.Buffer
-	fmt.Fprintf(&out, "# Results of the last `make e2e-full`\n\n"+
+	fmt.Fprintf(&out, "# Results of the end-to-end tests\n\n"+
 		"%s, commit %s, %s/%s with %d CPUs, Kubernetes %s: %s in %v.\n",
 		suite.StartTime.UTC().Format(time.DateOnly), commit(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(),
 		serverVersion(), outcome(suite), suite.RunTime.Round(time.Second))
 	for _, spec := range suite.SpecReports {
-		if spec.LeafNodeType == types.NodeTypeIt {
+		if spec.LeafNodeType == types.NodeTypeIt && spec.NumAttempts > 0 {
 			writeSpec(&out, spec)
 		}
 	}

@@ -48,7 +48,7 @@ func (e *examination) webhook(ctx context.Context) (fit string, err error) {
 			verdict = survey.Warning
 		}
 		e.report(webhookMissing, verdict, "install the chart, unless all your manifests contain the sidecar",
-			"the MutatingWebhookConfiguration podlease does not exist, so new Pods start without the sidecar")
+			"the MutatingWebhookConfiguration podlease does not exist, so new Pods get no sidecar")
 		return "", nil
 	}
 	ready := true
