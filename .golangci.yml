@@ -54,14 +54,81 @@ linters:
     # import anything.
     depguard:
       rules:
+        # Shared by the programs.
+        standard-library-only:
+          list-mode: strict
+          files:
+            - "**/internal/annotations/*.go"
+            - "**/internal/connlimit/*.go"
+            - "**/internal/naming/*.go"
+            - "**/internal/placement/*.go"
+            - "**/internal/plaintext/*.go"
+            - "**/internal/probe/*.go"
+            - "**/internal/sidecarclient/*.go"
+            - "**/internal/timing/*.go"
+            - "!$test"
+          allow: [$gostd]
         boottime:
           list-mode: strict
           files: ["**/internal/boottime/*.go", "!$test"]
           allow: [$gostd, golang.org/x/sys]
+        logging:
+          list-mode: strict
+          files: ["**/internal/logging/*.go", "!$test"]
+          allow: [$gostd, github.com/go-logr/logr]
+        exit:
+          list-mode: strict
+          files: ["**/internal/exit/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/plaintext$
+            - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/pkg/election$
+        apiserver:
+          list-mode: strict
+          files: ["**/internal/apiserver/*.go", "!$test"]
+          allow: [$gostd, go.yaml.in/yaml/v3, k8s.io/client-go/transport]
+        settings:
+          list-mode: strict
+          files: ["**/internal/settings/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/naming$
+            - github.com/podlease/podlease/internal/plaintext$
+            - github.com/podlease/podlease/internal/timing$
+            - github.com/podlease/podlease/pkg/redlock$
+            - github.com/go-logr/logr
+            - github.com/spf13/pflag
+        settings-of-nodes:
+          list-mode: strict
+          files: ["**/internal/settings/nodes/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/plaintext$
+            - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/pkg/redislock$
+            - github.com/podlease/podlease/pkg/redlock$
+            - github.com/podlease/podlease/pkg/redlock/redisnode$
+            - github.com/go-logr/logr
+        podsettings:
+          list-mode: strict
+          files: ["**/internal/podsettings/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/annotations$
+            - github.com/podlease/podlease/internal/probe$
+            - github.com/podlease/podlease/internal/timing$
+            - k8s.io/apimachinery/pkg/api/resource
+            - k8s.io/apimachinery/pkg/util/validation
+        # The library.
         redlock:
           list-mode: strict
           files: ["**/pkg/redlock/*.go", "!$test"]
-          allow: [$gostd, github.com/podlease/podlease/internal/boottime$]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/plaintext$
+            - github.com/podlease/podlease/internal/timing$
         redlocktest:
           list-mode: strict
           files: ["**/pkg/redlock/redlocktest/*.go", "!$test"]
@@ -71,112 +138,234 @@ linters:
           files: ["**/pkg/redlock/redisnode/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/plaintext$
             - github.com/podlease/podlease/pkg/redlock$
-            - github.com/podlease/podlease/internal/boottime$
             - github.com/go-logr/logr
             - github.com/redis/go-redis/v9
+        redislock:
+          list-mode: strict
+          files: ["**/pkg/redislock/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/naming$
+            - github.com/podlease/podlease/internal/timing$
+            - github.com/podlease/podlease/pkg/redlock$
+            - github.com/podlease/podlease/pkg/redlock/redisnode$
         candidate:
           list-mode: strict
           files: ["**/internal/candidate/*.go", "!$test"]
-          allow: [$gostd]
+          allow: [$gostd, github.com/podlease/podlease/internal/timing$]
         election:
           list-mode: strict
           files: ["**/pkg/election/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/candidate$
+            - github.com/podlease/podlease/internal/timing$
             - github.com/podlease/podlease/pkg/redlock$
-            - github.com/podlease/podlease/internal/boottime$
             - github.com/go-logr/logr
+        fencing:
+          list-mode: strict
+          files: ["**/pkg/fencing/*.go", "!$test"]
+          allow: [$gostd, github.com/podlease/podlease/internal/sidecarclient$]
+        # The sidecar. Every injected Pod pays for its size.
+        sidecar:
+          list-mode: strict
+          files:
+            - "**/cmd/podlease-sidecar/*.go"
+            - "**/internal/sidecar/config/*.go"
+            - "**/internal/sidecar/service/*.go"
+            - "**/internal/sidecar/sidecarcmd/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/annotations$
+            - github.com/podlease/podlease/internal/apiserver$
+            - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/logging$
+            - github.com/podlease/podlease/internal/probe$
+            - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/internal/settings/nodes$
+            - github.com/podlease/podlease/internal/sidecar/
+            - github.com/podlease/podlease/internal/sidecarclient$
+            - github.com/podlease/podlease/pkg/election$
+            - github.com/podlease/podlease/pkg/redlock$
+            - github.com/go-logr/logr
+            - github.com/redis/go-redis/v9/logging
         statusapi:
           list-mode: strict
           files: ["**/internal/sidecar/statusapi/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/connlimit$
+            - github.com/podlease/podlease/internal/sidecarclient$
             - github.com/podlease/podlease/pkg/election$
-            - github.com/go-logr/logr
-        connlimit:
-          list-mode: strict
-          files: ["**/internal/connlimit/*.go", "!$test"]
-          allow: [$gostd]
-        apiserver:
-          list-mode: strict
-          files: ["**/internal/apiserver/*.go", "!$test"]
-          allow: [$gostd, k8s.io/client-go/transport]
         podstatus:
           list-mode: strict
           files: ["**/internal/sidecar/podstatus/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/annotations$
             - github.com/podlease/podlease/internal/apiserver$
+            - github.com/podlease/podlease/internal/timing$
             - github.com/podlease/podlease/pkg/election$
             - github.com/go-logr/logr
-        settings:
-          list-mode: strict
-          files: ["**/internal/settings/*.go", "!$test"]
-          allow:
-            - $gostd
-            - github.com/podlease/podlease/pkg/redlock$
-            - github.com/go-logr/logr
-            - github.com/spf13/pflag
-        settings-of-nodes:
-          list-mode: strict
-          files: ["**/internal/settings/nodes/*.go", "!$test"]
-          allow:
-            - $gostd
-            - github.com/podlease/podlease/internal/settings$
-            - github.com/podlease/podlease/pkg/redlock/redisnode$
-        workload:
-          list-mode: strict
-          files: ["**/internal/sidecar/workload/*.go", "!$test"]
-          allow:
-            - $gostd
-            - github.com/podlease/podlease/pkg/election$
-            - github.com/go-logr/logr
-            - golang.org/x/sys
-        fencing:
-          list-mode: strict
-          files: ["**/pkg/fencing/*.go", "!$test"]
-          allow: [$gostd]
         leasetoken:
           list-mode: strict
           files: ["**/internal/sidecar/leasetoken/*.go", "!$test"]
           allow:
             - $gostd
-            - github.com/podlease/podlease/pkg/fencing$
+            - github.com/podlease/podlease/internal/annotations$
             - github.com/podlease/podlease/internal/apiserver$
-        annotations:
+        health:
           list-mode: strict
-          files: ["**/internal/annotations/*.go", "!$test"]
+          files: ["**/internal/sidecar/ranking/*.go", "**/internal/sidecar/workload/*.go", "!$test"]
           allow:
             - $gostd
-            - k8s.io/apimachinery/pkg/util/validation
-            - k8s.io/apimachinery/pkg/api/resource
+            - github.com/podlease/podlease/internal/probe$
+            - github.com/podlease/podlease/internal/sidecar/workload$
+            - github.com/podlease/podlease/pkg/election$
+            - github.com/podlease/podlease/pkg/redlock$
+        # Every container that runs podlease exec has a copy of these.
+        execcmd:
+          list-mode: strict
+          files: ["**/cmd/podlease-exec/*.go", "**/internal/exec/execcmd/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/exec/
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/logging$
+            - github.com/podlease/podlease/internal/plaintext$
+            - github.com/podlease/podlease/internal/probe$
+            - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/internal/sidecar/statusapi$
+            - github.com/go-logr/logr
+        guard:
+          list-mode: strict
+          files: ["**/internal/exec/guard/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/sidecarclient$
+            - github.com/podlease/podlease/pkg/election$
+            - github.com/podlease/podlease/pkg/redlock$
+            - github.com/go-logr/logr
+            - golang.org/x/sys
+        keeper:
+          list-mode: strict
+          files: ["**/internal/exec/keeper/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/exec/guard$
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/go-logr/logr
+            - golang.org/x/sys
+        # The controller. Its webhook and its reconcilers do not import each other.
+        controller:
+          list-mode: strict
+          files:
+            - "**/cmd/podlease-controller/*.go"
+            - "**/internal/controller/app/*.go"
+            - "**/internal/controller/config/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/annotations$
+            - github.com/podlease/podlease/internal/connlimit$
+            - github.com/podlease/podlease/internal/controller/
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/logging$
+            - github.com/podlease/podlease/internal/podsettings$
+            - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/internal/settings/nodes$
+            - github.com/go-logr/logr
+            - github.com/prometheus/client_golang
+            - github.com/redis/go-redis/v9/logging
+            - k8s.io
+            - sigs.k8s.io
+        webhook-and-reconcilers:
+          list-mode: strict
+          files:
+            - "**/internal/controller/audits/*.go"
+            - "**/internal/controller/podcache/*.go"
+            - "**/internal/controller/roles/*.go"
+            - "**/internal/controller/tenants/*.go"
+            - "**/internal/controller/webhook/*.go"
+            - "**/internal/controller/webhook/certificates/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/annotations$
+            - github.com/podlease/podlease/internal/controller/injection$
+            - github.com/podlease/podlease/internal/controller/podcache$
+            - github.com/podlease/podlease/internal/controller/redisusers$
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/placement$
+            - github.com/podlease/podlease/internal/podsettings$
+            - github.com/podlease/podlease/internal/timing$
+            - github.com/go-logr/logr
+            - github.com/prometheus/client_golang
+            - k8s.io
+            - sigs.k8s.io/controller-runtime
         injection:
           list-mode: strict
           files: ["**/internal/controller/injection/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/annotations$
+            - github.com/podlease/podlease/internal/plaintext$
+            - github.com/podlease/podlease/internal/podsettings$
+            - github.com/podlease/podlease/internal/probe$
+            - github.com/podlease/podlease/internal/settings/nodes$
+            - github.com/podlease/podlease/internal/timing$
             - k8s.io/api
-            - k8s.io/apimachinery
-        guard:
+        redisusers:
           list-mode: strict
-          files: ["**/internal/exec/guard/*.go", "!$test"]
+          files: ["**/internal/controller/redisusers/*.go", "!$test"]
+          allow: [$gostd, github.com/podlease/podlease/internal/annotations$, github.com/redis/go-redis/v9]
+        # The tool.
+        cli:
+          list-mode: strict
+          files: ["**/cmd/podlease/*.go", "**/internal/cli/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/annotations$
             - github.com/podlease/podlease/internal/boottime$
-            - github.com/podlease/podlease/pkg/election$
-            - github.com/podlease/podlease/internal/sidecar/statusapi$
+            - github.com/podlease/podlease/internal/cli$
+            - github.com/podlease/podlease/internal/cli/
+            - github.com/podlease/podlease/internal/exec/
+            - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/naming$
+            - github.com/podlease/podlease/internal/plaintext$
+            - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/internal/settings/nodes$
+            - github.com/podlease/podlease/internal/timing$
+            - github.com/podlease/podlease/pkg/
             - github.com/go-logr/logr
-            - golang.org/x/sys
+            - github.com/redis/go-redis/v9/logging
+            - github.com/spf13/cobra
+            - k8s.io
+            - sigs.k8s.io/yaml
+        demo:
+          list-mode: strict
+          files: ["**/internal/cli/demo/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/sidecar/statusapi$
+            - github.com/podlease/podlease/internal/sidecar/workload$
+            - github.com/podlease/podlease/pkg/
+            - github.com/alicebob/miniredis/v2
+            - github.com/go-logr/logr
         survey:
           list-mode: strict
           files: ["**/internal/cli/survey/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/plaintext$
             - github.com/podlease/podlease/pkg/redlock$
             - github.com/podlease/podlease/pkg/redlock/redisnode$
             - github.com/redis/go-redis/v9
@@ -187,8 +376,9 @@ linters:
             - $gostd
             - github.com/podlease/podlease/internal/annotations$
             - github.com/podlease/podlease/internal/controller/injection$
-            - github.com/podlease/podlease/internal/sidecar/statusapi$
+            - github.com/podlease/podlease/internal/podsettings$
             - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/internal/sidecarclient$
             - github.com/podlease/podlease/pkg/election$
             - k8s.io
         installation:
@@ -201,59 +391,10 @@ linters:
             - github.com/podlease/podlease/internal/cli/survey$
             - github.com/podlease/podlease/internal/controller/injection$
             - github.com/podlease/podlease/internal/placement$
+            - github.com/podlease/podlease/internal/podsettings$
             - github.com/podlease/podlease/pkg/election$
             - github.com/prometheus/common
             - k8s.io
-        # Every container that runs podlease exec has a copy of these.
-        execcmd:
-          list-mode: strict
-          files: ["**/cmd/podlease-exec/*.go", "**/internal/exec/execcmd/*.go", "**/internal/exit/*.go", "!$test"]
-          allow:
-            - $gostd
-            - github.com/podlease/podlease/internal/boottime$
-            - github.com/podlease/podlease/internal/exec/execcmd$
-            - github.com/podlease/podlease/internal/exit$
-            - github.com/podlease/podlease/internal/exec/guard$
-            - github.com/podlease/podlease/internal/probe$
-            - github.com/podlease/podlease/internal/settings$
-            - github.com/podlease/podlease/internal/sidecar/statusapi$
-            - github.com/podlease/podlease/pkg/election$
-            - github.com/go-logr/logr
-        placement:
-          list-mode: strict
-          files: ["**/internal/placement/*.go", "!$test"]
-          allow: [$gostd]
-        probe:
-          list-mode: strict
-          files: ["**/internal/probe/*.go", "!$test"]
-          allow: [$gostd]
-        webhook-and-controllers:
-          list-mode: strict
-          files: ["**/internal/controller/webhook/**/*.go", "**/internal/controller/reconcilers/**/*.go", "!$test"]
-          allow:
-            - $gostd
-            - github.com/podlease/podlease/internal/placement$
-            - github.com/podlease/podlease/internal/annotations$
-            - github.com/podlease/podlease/internal/controller/injection$
-            - github.com/podlease/podlease/internal/controller/redisusers$
-            - github.com/go-logr/logr
-            - github.com/prometheus/client_golang
-            - k8s.io
-            - sigs.k8s.io/controller-runtime
-        redisusers:
-          list-mode: strict
-          files: ["**/internal/controller/redisusers/*.go", "!$test"]
-          allow:
-            - $gostd
-            - github.com/podlease/podlease/internal/annotations$
-            - github.com/redis/go-redis/v9
-        # Every injected Pod pays for the size of the sidecar.
-        sidecar:
-          files: ["**/cmd/podlease-sidecar/*.go", "!$test"]
-          deny:
-            - {pkg: k8s.io/api, desc: "the sidecar links client-go's transport only"}
-            - {pkg: k8s.io/client-go/kubernetes, desc: "the sidecar links client-go's transport only"}
-            - {pkg: sigs.k8s.io/controller-runtime, desc: "only the controller uses controller-runtime"}
         everywhere:
           files: ["$all", "!$test"]
           deny:

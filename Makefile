@@ -237,6 +237,7 @@ bench-build:
 
 .PHONY: lint
 lint: $(GOLANGCI_LINT) ## Check the code, and which package imports what
+	@hack/import-rules $(GOLANGCI_LINT)
 	@for m in $(MODULES); do \
 	  (cd $$m && echo "lint $$m" && $(CURDIR)/$(GOLANGCI_LINT) run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
 
