@@ -11,6 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/app"
 	"github.com/podlease/podlease/internal/controller/config"
 	"github.com/podlease/podlease/internal/exit"
+	"github.com/podlease/podlease/internal/logging"
 	"github.com/podlease/podlease/internal/settings"
 )
 
@@ -21,10 +22,12 @@ var version = ""
 
 // run executes one command line and returns the exit code.
 func run(ctx context.Context, args, env []string, stdout, stderr io.Writer) int {
-	return exit.Report(dispatch(ctx, args, env, stdout, stderr), program, stderr)
+	log := logging.NewWriter(stderr)
+	defer log.Flush()
+	return exit.Report(dispatch(ctx, args, env, stdout, log), program, log)
 }
 
-func dispatch(ctx context.Context, args, env []string, stdout, stderr io.Writer) error {
+func dispatch(ctx context.Context, args, env []string, stdout io.Writer, log *logging.Writer) error {
 	opt, flags := config.NewOptions()
 	err := opt.Parse(flags, args, env)
 	switch {
@@ -38,7 +41,7 @@ func dispatch(ctx context.Context, args, env []string, stdout, stderr io.Writer)
 	case err != nil:
 		return err
 	}
-	return app.Run(ctx, opt, buildVersion(), opt.Logging.Logger(stderr))
+	return app.Run(ctx, opt, buildVersion(), log)
 }
 
 // buildVersion returns the version of a release build. For other builds, it returns the version

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -29,36 +27,8 @@ func (t *tool) stepDownCommand() *cobra.Command {
 	}, t.stepDown)
 }
 
-func (t *tool) pauseCommand() *cobra.Command {
-	return t.changeCommand(&cobra.Command{
-		Use: "pause [flags] NAME", Short: "pause all Pods of a lock or workload, so that none is active",
-		Long: "Sets the annotation podlease.io/paused of all Pods to true. Then no Pod is active until you run\n" +
-			"podlease resume, except for Pods that Kubernetes creates in the meantime. " + changeRights,
-		Example: t.examples([2]string{"pause web", "the workload web in the current namespace"}),
-	}, func(ctx context.Context, k *cluster.Cluster, candidates []cluster.Candidate) error {
-		// Pause the active Pod last. Otherwise a standby that is not paused yet would take over.
-		slices.SortStableFunc(candidates, func(a, b cluster.Candidate) int { return cmp.Compare(b.Label(), a.Label()) })
-		if err := t.setPaused(ctx, k, candidates, annotations.True, "paused"); err != nil {
-			return err
-		}
-		_, err := fmt.Fprintf(t.Stdout, "no Pod of this lock is active until you run %s resume %s\n",
-			t.name, candidates[0].Lock)
-		return err
-	})
-}
-
-func (t *tool) resumeCommand() *cobra.Command {
-	return t.changeCommand(&cobra.Command{
-		Use: "resume [flags] NAME", Short: "let paused Pods become active again",
-		Long:    "Sets the annotation podlease.io/paused of all Pods to false. " + changeRights,
-		Example: t.examples([2]string{"resume web", "the workload web in the current namespace"}),
-	}, func(ctx context.Context, k *cluster.Cluster, candidates []cluster.Candidate) error {
-		return t.setPaused(ctx, k, candidates, annotations.False, "resumed")
-	})
-}
-
 // changeFunc changes the Pods of one lock.
-type changeFunc func(ctx context.Context, k *cluster.Cluster, candidates []cluster.Candidate) error
+type changeFunc func(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error
 
 func (t *tool) changeCommand(c *cobra.Command, change changeFunc) *cobra.Command {
 	c.Args = func(_ *cobra.Command, args []string) error {
@@ -79,21 +49,29 @@ func (t *tool) changeCommand(c *cobra.Command, change changeFunc) *cobra.Command
 			if err != nil {
 				return err
 			}
-			candidates, err := k.Find(ctx, opt.Scope, args[0])
-			if err != nil {
-				return err
-			}
-			if locks := cluster.LockNames(candidates); len(locks) > 1 {
-				return &settings.Error{Text: fmt.Sprintf("%s: %q matches several locks: want one of %s",
-					c.Name(), args[0], strings.Join(locks, ", "))}
-			}
-			return change(ctx, k, candidates)
+			return change(ctx, k, opt.Scope, args[0])
 		}
 	})
 	return t.completeNames(c, &opt)
 }
 
-func (t *tool) stepDown(ctx context.Context, k *cluster.Cluster, candidates []cluster.Candidate) error {
+// findLock returns the candidates of the one lock that has the name.
+func findLock(
+	ctx context.Context, k *cluster.Cluster, scope cluster.Scope, command, name string,
+) ([]cluster.Candidate, error) {
+	candidates, err := k.Find(ctx, scope, name)
+	if locks := cluster.LockNames(candidates); len(locks) > 1 {
+		return nil, &settings.Error{Text: fmt.Sprintf("%s: %q matches several locks: want one of %s",
+			command, name, strings.Join(locks, ", "))}
+	}
+	return candidates, err
+}
+
+func (t *tool) stepDown(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
+	candidates, err := findLock(ctx, k, scope, "step-down", name)
+	if err != nil {
+		return err
+	}
 	var active []cluster.Candidate
 	for _, c := range candidates {
 		if c.Label() == annotations.RoleActive {
@@ -109,18 +87,6 @@ func (t *tool) stepDown(ctx context.Context, k *cluster.Cluster, candidates []cl
 			return err
 		}
 		fmt.Fprintf(t.Stdout, "asked pod %s to step down, standbys: %d\n", c.ID(), standbys)
-	}
-	return nil
-}
-
-func (t *tool) setPaused(
-	ctx context.Context, k *cluster.Cluster, candidates []cluster.Candidate, value, result string,
-) error {
-	for _, c := range candidates {
-		if err := k.Annotate(ctx, c, annotations.Paused, value); err != nil {
-			return err
-		}
-		fmt.Fprintf(t.Stdout, "pod %s %s\n", c.ID(), result)
 	}
 	return nil
 }

@@ -53,6 +53,13 @@ rules:
 - apiGroups: [""]
   resources: [pods, namespaces]
   verbs: [get, list, watch]
+- apiGroups: [""] # to move the role off a cordoned node
+  resources: [nodes]
+  verbs: [list, watch]
+- apiGroups: [""] # the paused locks of each namespace
+  resources: [configmaps]
+  verbs: [list, watch]
+  resourceNames: [podlease-paused]
 - apiGroups: [""]
   resources: [pods/status]
   verbs: [patch]

@@ -90,7 +90,7 @@ func (c Candidate) Label() string { return c.Labels[c.RoleLabel()] }
 func (c Candidate) CommandFailed() bool {
 	return slices.ContainsFunc(c.Status.Conditions, func(p corev1.PodCondition) bool {
 		return p.Type == annotations.CommandWorks && p.Status == corev1.ConditionFalse &&
-			p.Reason == annotations.CommandFailed
+			(p.Reason == annotations.CommandFailed || p.Reason == annotations.CommandNotReady)
 	})
 }
 

@@ -39,13 +39,7 @@ func (e *NotFoundError) Error() string {
 // If the scope has no namespace, Find uses the part of the name before the first slash. If the name
 // has no slash, Find uses the namespace of the kubeconfig's context.
 func (c *Cluster) Find(ctx context.Context, scope Scope, name string) ([]Candidate, error) {
-	namespace := cmp.Or(scope.Namespace, c.Namespace)
-	if prefix, _, ok := strings.Cut(name, "/"); ok && scope.Namespace == "" {
-		namespace = prefix
-	}
-	if scope.All {
-		namespace = ""
-	}
+	namespace := c.namespaceOf(scope, name)
 	candidates, err := c.Candidates(ctx, namespace)
 	if err != nil || name == "" {
 		return candidates, err
@@ -59,6 +53,18 @@ func (c *Cluster) Find(ctx context.Context, scope Scope, name string) ([]Candida
 		}
 	}
 	return nil, &NotFoundError{Name: name, Place: place(namespace), Near: near(candidates, name)}
+}
+
+// namespaceOf returns an empty string for all namespaces.
+func (c *Cluster) namespaceOf(scope Scope, name string) string {
+	namespace := cmp.Or(scope.Namespace, c.Namespace)
+	if prefix, _, ok := strings.Cut(name, "/"); ok && scope.Namespace == "" {
+		namespace = prefix
+	}
+	if scope.All {
+		namespace = ""
+	}
+	return namespace
 }
 
 // named returns the candidates of the locks that match a name. The name can be the name of the lock

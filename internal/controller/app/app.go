@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"github.com/redis/go-redis/v9/logging"
+	"github.com/prometheus/client_golang/prometheus"
+	redislog "github.com/redis/go-redis/v9/logging"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -36,6 +37,8 @@ import (
 	"github.com/podlease/podlease/internal/controller/roles"
 	"github.com/podlease/podlease/internal/controller/tenants"
 	"github.com/podlease/podlease/internal/controller/webhook/certificates"
+	"github.com/podlease/podlease/internal/logging"
+	"github.com/podlease/podlease/internal/pauses"
 )
 
 // leaseName is the Lease that decides which replica runs the reconcilers.
@@ -56,20 +59,27 @@ type app struct {
 	live       client.Client
 	keeper     *certificates.Keeper
 	namespaces *tenants.Namespaces
+	pauses     *roles.Pauses
 	caches     []kindCache
 	draining   atomic.Bool
 }
 
 // Run serves the webhooks and runs the reconcilers until ctx ends and the drain time has passed.
-func Run(ctx context.Context, opt *config.Options, version string, logger logr.Logger) error {
+func Run(ctx context.Context, opt *config.Options, version string, out *logging.Writer) error {
+	logger := opt.Logging.Logger(out)
+	out.ReportTo(logger)
+	metrics.Registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "podlease_log_lines_dropped_total",
+		Help: "Log lines that were dropped, because standard error was blocked or closed.",
+	}, func() float64 { return float64(out.Dropped()) }))
 	log.SetLogger(logger)
 	klog.SetLogger(logger)
-	logging.Disable() // go-redis also returns its errors
+	redislog.Disable() // go-redis also returns its errors
 	a := &app{Options: opt, version: version, log: logger, scheme: newScheme()}
 	if err := a.connect(); err != nil {
 		return err
 	}
-	for _, step := range []func() error{a.newManager, a.addNamespaces, a.addControllers, a.addServers} {
+	for _, step := range []func() error{a.newManager, a.addNamespaces, a.addPauses, a.addControllers, a.addServers} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -186,6 +196,17 @@ func (a *app) supportsRestartAllContainers() (bool, error) {
 		return false, fmt.Errorf("the API server's minor version %q is not a number", v.Minor)
 	}
 	return v.Major == "1" && minor >= 36, nil
+}
+
+func (a *app) addPauses() error {
+	records, err := a.cacheOf(&corev1.ConfigMap{}, "", pauses.ConfigMap, roles.TrimPauses)
+	if err != nil {
+		return err
+	}
+	a.pauses = &roles.Pauses{
+		Client: a.manager.GetClient(), Records: records, RoleLabel: a.File.RoleLabel, Log: a.log.WithName("pauses"),
+	}
+	return a.pauses.SetupWithManager(a.manager)
 }
 
 func (a *app) addControllers() error {

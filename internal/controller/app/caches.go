@@ -12,6 +12,7 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/podcache"
+	"github.com/podlease/podlease/internal/controller/roles"
 	"github.com/podlease/podlease/internal/controller/tenants"
 )
 
@@ -23,6 +24,7 @@ func (a *app) cacheOptions() cache.Options {
 			Transform: podcache.Trim(a.File.RoleLabel),
 		},
 		&corev1.Namespace{}: {Transform: tenants.TrimNamespace},
+		&corev1.Node{}:      roles.CordonedNodes(),
 	}}
 }
 

@@ -84,7 +84,7 @@ func (a *app) webhooks() (http.Handler, error) {
 	silent := func(logr.Logger, *admission.Request) logr.Logger { return logr.Discard() } // the handlers log
 	mux := http.NewServeMux()
 	mux.Handle(webhook.InjectPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Pods{
-		Settings: settings, Quorums: a.namespaces, Live: a.live,
+		Settings: settings, Quorums: a.namespaces, Paused: a.pauses.Paused, Live: a.live,
 		Metrics: webhook.NewMetrics(metrics.Registry), Log: a.log.WithName("pods"),
 	}})
 	mux.Handle(webhook.CheckPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Workloads{

@@ -24,7 +24,8 @@ const (
 // cachedAnnotations are the annotations that the controllers read.
 var cachedAnnotations = []string{
 	annotations.Status, annotations.Readiness, annotations.Paused, annotations.StepDown, annotations.Priority,
-	annotations.Lowered, annotations.FencingToken, annotations.ActiveSince, corev1.PodDeletionCost,
+	annotations.Lowered, annotations.FencingToken, annotations.ActiveSince, annotations.DeletionCost,
+	annotations.PriorityLimit, annotations.SavedPriority, annotations.LockPaused,
 }
 
 // Trim returns a function that removes all fields that the controllers do not read, before the
@@ -83,7 +84,7 @@ func trimOwners(pod *corev1.Pod) []metav1.OwnerReference {
 }
 
 func trimSpec(spec *corev1.PodSpec) corev1.PodSpec {
-	trimmed := corev1.PodSpec{ServiceAccountName: spec.ServiceAccountName}
+	trimmed := corev1.PodSpec{ServiceAccountName: spec.ServiceAccountName, NodeName: spec.NodeName}
 	gate := corev1.PodReadinessGate{ConditionType: annotations.CommandWorks}
 	if slices.Contains(spec.ReadinessGates, gate) {
 		trimmed.ReadinessGates = []corev1.PodReadinessGate{gate}
@@ -94,34 +95,47 @@ func trimSpec(spec *corev1.PodSpec) corev1.PodSpec {
 		}
 	}
 	for _, c := range spec.Containers[:min(len(spec.Containers), mostContainers)] {
-		trimmed.Containers = append(trimmed.Containers, corev1.Container{Name: c.Name})
+		trimmed.Containers = append(trimmed.Containers, corev1.Container{
+			Name: c.Name, ReadinessProbe: trimProbe(c.ReadinessProbe),
+			LivenessProbe: trimProbe(c.LivenessProbe), StartupProbe: trimProbe(c.StartupProbe),
+		})
 	}
 	return trimmed
 }
 
-// trimArgs keeps the sidecar's list of Redis nodes.
-func trimArgs(args []string) []string {
-	for _, arg := range args {
-		if strings.HasPrefix(arg, redisFlag) {
-			return []string{short(arg, longestArg)}
+// trimProbe keeps the times of a probe.
+func trimProbe(p *corev1.Probe) *corev1.Probe {
+	if p == nil {
+		return nil
+	}
+	trimmed := *p
+	trimmed.ProbeHandler = corev1.ProbeHandler{}
+	return &trimmed
+}
+
+// trimArgs keeps the flags of the sidecar that the controllers read.
+func trimArgs(args []string) (kept []string) {
+	for _, flag := range []string{redisFlag, priorityFlag} {
+		if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, flag) }); i >= 0 {
+			kept = append(kept, short(args[i], longestArg))
 		}
 	}
-	return nil
+	return kept
 }
 
 func trimStatus(status *corev1.PodStatus) corev1.PodStatus {
 	trimmed := corev1.PodStatus{Phase: status.Phase}
-	for _, c := range status.Conditions {
-		if c.Type == annotations.CommandWorks {
-			trimmed.Conditions = []corev1.PodCondition{{
-				Type: c.Type, Status: c.Status, Reason: short(c.Reason,
-					longestText), LastTransitionTime: c.LastTransitionTime,
-			}}
+	for _, kind := range []corev1.PodConditionType{annotations.CommandWorks, annotations.ActiveCondition} {
+		if i := slices.IndexFunc(status.Conditions, func(c corev1.PodCondition) bool { return c.Type == kind }); i >= 0 {
+			c := status.Conditions[i]
+			trimmed.Conditions = append(trimmed.Conditions, corev1.PodCondition{
+				Type: kind, Status: c.Status, Reason: short(c.Reason, longestText), LastTransitionTime: c.LastTransitionTime,
+			})
 		}
 	}
-	for _, s := range status.InitContainerStatuses {
-		if s.Name == injection.ContainerName {
-			trimmed.InitContainerStatuses = []corev1.ContainerStatus{trimContainer(s)}
+	for i, s := range status.InitContainerStatuses {
+		if i < mostContainers || s.Name == injection.ContainerName {
+			trimmed.InitContainerStatuses = append(trimmed.InitContainerStatuses, trimContainer(s))
 		}
 	}
 	for _, s := range status.ContainerStatuses[:min(len(status.ContainerStatuses), mostContainers)] {
@@ -132,7 +146,7 @@ func trimStatus(status *corev1.PodStatus) corev1.PodStatus {
 
 func trimContainer(s corev1.ContainerStatus) corev1.ContainerStatus {
 	return corev1.ContainerStatus{
-		Name: s.Name, Ready: s.Ready, Started: s.Started,
+		Name: s.Name, Ready: s.Ready, Started: s.Started, RestartCount: s.RestartCount,
 		State: trimState(s.State), LastTerminationState: trimState(s.LastTerminationState),
 	}
 }
@@ -160,19 +174,29 @@ func Finished(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
 
-const redisFlag = "--redis="
+const (
+	redisFlag    = "--redis="
+	priorityFlag = "--priority="
+)
 
 // RedisNodes returns the list of Redis nodes in the flags of a Pod's sidecar, or nil.
 func RedisNodes(pod *corev1.Pod) []string {
+	if list := sidecarFlag(pod, redisFlag); list != "" {
+		return strings.Split(list, ",")
+	}
+	return nil
+}
+
+// StartPriority returns the priority in the flags of a Pod's sidecar, or an empty string.
+func StartPriority(pod *corev1.Pod) string { return sidecarFlag(pod, priorityFlag) }
+
+func sidecarFlag(pod *corev1.Pod, flag string) string {
 	for _, c := range pod.Spec.InitContainers {
-		if c.Name != injection.ContainerName {
-			continue
-		}
 		for _, arg := range c.Args {
-			if list, ok := strings.CutPrefix(arg, redisFlag); ok {
-				return strings.Split(list, ",")
+			if value, ok := strings.CutPrefix(arg, flag); ok && c.Name == injection.ContainerName {
+				return value
 			}
 		}
 	}
-	return nil
+	return ""
 }

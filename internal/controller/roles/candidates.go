@@ -84,8 +84,18 @@ func waitsForCommand(pod *corev1.Pod) bool {
 
 // commandCondition returns the condition podlease.io/command-works, or a zero condition.
 func commandCondition(pod *corev1.Pod) corev1.PodCondition {
+	return conditionOf(pod, annotations.CommandWorks)
+}
+
+// reportsReady reports whether the sidecar says that the command of this term passes its readiness
+// probe.
+func (c candidate) reportsReady() bool {
+	return c.active && conditionOf(c.Pod, annotations.ActiveCondition).Reason == annotations.AppReady
+}
+
+func conditionOf(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
 	for _, c := range pod.Status.Conditions {
-		if c.Type == annotations.CommandWorks {
+		if c.Type == kind {
 			return c
 		}
 	}
@@ -142,17 +152,24 @@ type appState struct {
 	running time.Time // when the container started; zero if it does not run
 	stopped time.Time // when the container stopped; zero if it runs, or if the time is unknown
 	// ended is the last end of the container, or nil if it has never ended.
-	ended *corev1.ContainerStateTerminated
+	ended  *corev1.ContainerStateTerminated
+	ready  bool
+	probes probeTimes
 }
 
 func appOf(pod *corev1.Pod) (a appState) {
 	injected, _ := injection.ReadStatus(pod.Annotations)
 	a.name = injected.App
+	for i := range pod.Spec.Containers {
+		if c := &pod.Spec.Containers[i]; c.Name == a.name {
+			a.probes = probeTimesOf(c)
+		}
+	}
 	for _, s := range pod.Status.ContainerStatuses {
 		if s.Name != a.name {
 			continue
 		}
-		a.ended = s.LastTerminationState.Terminated
+		a.ready, a.ended = s.Ready, s.LastTerminationState.Terminated
 		if s.State.Terminated != nil {
 			a.ended = s.State.Terminated
 		}
@@ -168,8 +185,16 @@ func appOf(pod *corev1.Pod) (a appState) {
 	return a
 }
 
-func (a appState) succeeded() bool { return a.ended != nil && a.ended.ExitCode == 0 }
+// succeeded reports whether the command has done its work. A command with a readiness probe must
+// keep running.
+func (a appState) succeeded() bool { return a.ended != nil && a.ended.ExitCode == 0 && !a.probed() }
 
 func (a appState) failed() bool {
-	return a.ended != nil && a.ended.ExitCode != 0 && a.ended.ExitCode != exit.GaveUp
+	return a.ended != nil && !a.succeeded() && a.ended.ExitCode != exit.GaveUp
+}
+
+// sidecarProbes reports whether the sidecar runs the command's readiness probe. Only the kubelet runs
+// exec probes, and the probes of Pods with an old sidecar.
+func (c candidate) sidecarProbes() bool {
+	return c.reportsReady() || conditionOf(c.Pod, annotations.ActiveCondition).Reason == annotations.AppNotReady
 }

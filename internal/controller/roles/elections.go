@@ -2,8 +2,10 @@ package roles
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -26,15 +28,39 @@ func electionOf(pod client.Object) (election, bool) {
 	return election{pod.GetNamespace(), s.Lock, s.Quorum}, ok
 }
 
-// lockIndex finds Pods in the cache by their lock.
-const lockIndex = "podlease.lock"
+// Indexes of the cached Pods.
+const (
+	lockIndex = "podlease.lock"
+	nodeIndex = "podlease.node"
+)
 
-// IndexPods lets the cache find Pods by their lock. Call it before the cache starts.
+// IndexPods lets the cache find Pods by their lock and their node. Call it before the cache starts.
 func IndexPods(ctx context.Context, indexer client.FieldIndexer) error {
-	return indexer.IndexField(ctx, &corev1.Pod{}, lockIndex, func(o client.Object) []string {
-		s, _ := injection.ReadStatus(o.GetAnnotations())
-		return []string{s.Lock}
-	})
+	return errors.Join(
+		indexer.IndexField(ctx, &corev1.Pod{}, lockIndex, func(o client.Object) []string {
+			e, _ := electionOf(o)
+			return []string{e.lock}
+		}),
+		indexer.IndexField(ctx, &corev1.Pod{}, nodeIndex, func(o client.Object) []string {
+			if pod, ok := o.(*corev1.Pod); ok {
+				return []string{pod.Spec.NodeName}
+			}
+			return nil
+		}),
+	)
+}
+
+// electionsWith returns the elections of the selected Pods.
+func electionsWith(ctx context.Context, reader client.Reader, log logr.Logger, selected client.ListOption) []election {
+	list := &corev1.PodList{}
+	if err := reader.List(ctx, list, selected, client.UnsafeDisableDeepCopy); err != nil {
+		log.Error(err, "list Pods: their roles stay as they are until a Pod changes", "selected", selected)
+	}
+	var out []election
+	for i := range list.Items {
+		out = append(out, electionsOf(ctx, &list.Items[i])...)
+	}
+	return out
 }
 
 // podsOf returns the Pods of an election.

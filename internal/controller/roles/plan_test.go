@@ -2,6 +2,7 @@ package roles
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
 // today is the time at which the tests make plans.
@@ -85,15 +87,42 @@ type planned struct {
 	stepDown     string // the Pod and the annotation's value
 	works        map[string]string
 	requeueAfter time.Duration
+	uncordoned   []types.UID
 }
 
 func expectPlan(t *testing.T, pods []*corev1.Pod, newest string, want planned) {
 	t.Helper()
-	revisions := map[string]string{}
+	f := facts{pods: pods}
 	if newest != "" {
-		revisions["ReplicaSet/orders"] = "orders-" + newest
+		f.newest = newestIs(newest, 0)
 	}
-	got := makePlan(pods, revisions, annotations.Role, today)
+	expectPlanOf(t, f, want)
+}
+
+func newestIs(revision string, minReady time.Duration) map[string]release {
+	return map[string]release{"ReplicaSet/orders": {"orders-" + revision, minReady}}
+}
+
+// cached returns the Pods as the controller sees them.
+func cached(t *testing.T, pods ...*corev1.Pod) (out []*corev1.Pod) {
+	t.Helper()
+	for _, pod := range pods {
+		trimmed, err := podcache.Trim(annotations.Role)(pod)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = append(out, trimmed.(*corev1.Pod))
+	}
+	return out
+}
+
+func expectPlanOf(t *testing.T, f facts, want planned) {
+	t.Helper()
+	f.pods, f.roleLabel, f.now = cached(t, f.pods...), annotations.Role, today
+	got := makePlan(f)
+	if !slices.Equal(got.uncordoned, want.uncordoned) {
+		t.Errorf("uncordoned %v, want %v", got.uncordoned, want.uncordoned)
+	}
 	stepDown := ""
 	if got.stepDown.pod != nil {
 		stepDown = got.stepDown.pod.Name + " " + got.stepDown.value
@@ -216,7 +245,7 @@ func TestRolloutWaitsUntilTheCommandWorks(t *testing.T) {
 			want: planned{works: map[string]string{"a": "False " + commandNotTried, "b": "False " + commandNotTried}},
 		},
 		"first rollout, just active": {
-			pods: []*corev1.Pod{current("a", activeFor(time.Second)), current("b")},
+			pods: []*corev1.Pod{current("a", activeFor(0)), current("b")},
 			want: planned{works: map[string]string{"a": "False " + commandNotTried, "b": "False " + commandNotTried},
 				requeueAfter: time.Second},
 		},
@@ -307,33 +336,4 @@ func TestRolloutDoesNotWaitIfAnotherWorkloadIsActive(t *testing.T) {
 	other := podNamed("other", able, activeFor(time.Minute))
 	expectPlan(t, []*corev1.Pod{other, podNamed("a", ofRevision("r2"), able, gated(""))}, "r2",
 		planned{works: map[string]string{"a": "True " + otherWorkload}})
-}
-
-func TestPriorityIsLoweredAndRestored(t *testing.T) {
-	for name, c := range map[string]struct {
-		lowered, priority, reason string
-		want                      map[string]any
-	}{
-		"nothing to do": {priority: "7"},
-		"lower": {priority: "7", reason: oldRevision,
-			want: map[string]any{annotations.Lowered: oldRevision, annotations.Priority: "-50"}},
-		"is lowered": {lowered: oldRevision, priority: "-50", reason: oldRevision},
-		"for another reason": {lowered: oldRevision, priority: "-50", reason: appNotRunning,
-			want: map[string]any{annotations.Lowered: appNotRunning, annotations.Priority: "-100"}},
-		"restore": {lowered: oldRevision, priority: "-50",
-			want: map[string]any{annotations.Lowered: nil, annotations.Priority: nil}},
-		"a user changed it": {lowered: oldRevision, priority: "3",
-			want: map[string]any{annotations.Lowered: nil}},
-		"a user lowered it": {priority: "-100"},
-	} {
-		pod := podNamed("a")
-		for key, value := range map[string]string{annotations.Lowered: c.lowered, annotations.Priority: c.priority} {
-			if value != "" {
-				pod.Annotations[key] = value
-			}
-		}
-		if got := priorityChange(pod, c.reason); !maps.Equal(got, c.want) {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
-		}
-	}
 }

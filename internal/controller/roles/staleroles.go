@@ -22,9 +22,6 @@ import (
 	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
-// deletionCostActive is the deletion cost that an active sidecar sets. Pod templates do not use it.
-const deletionCostActive = "2147483647"
-
 // StaleRoles sets the role label of a Pod to standby if another Pod is active in a later term.
 // The Pod's sidecar normally does this, but it may have crashed, or it cannot reach the API server.
 type StaleRoles struct {
@@ -139,8 +136,8 @@ func (s *StaleRoles) clear(ctx context.Context, e election, pod *corev1.Pod) err
 		annotations: map[string]any{annotations.FencingToken: nil, annotations.ActiveSince: nil},
 		sameVersion: true,
 	}
-	if pod.Annotations[corev1.PodDeletionCost] == deletionCostActive {
-		c.annotations[corev1.PodDeletionCost] = nil
+	if pod.Annotations[annotations.DeletionCost] == annotations.ActiveCost {
+		c.annotations[annotations.DeletionCost] = nil
 	}
 	err := patchPod(ctx, s.Client, pod, c)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {

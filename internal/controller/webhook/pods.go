@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/pauses"
 	"github.com/podlease/podlease/internal/podsettings"
 )
 
@@ -41,11 +43,13 @@ type Quorums interface {
 }
 
 // Pods injects the sidecar into Pods. It changes nothing in the cluster, because every client on
-// the network can call it. Package reconcilers prepares the namespaces of Pods that the API server
+// the network can call it. Package tenants prepares the namespaces of Pods that the API server
 // has stored.
 type Pods struct {
 	Settings injection.Settings
 	Quorums  Quorums
+	// Paused reports whether a lock is paused in a namespace. Its new Pods then start paused.
+	Paused func(ctx context.Context, namespace, lock string) (bool, error)
 	// Live reads without a cache, because a cache often does not have a new Job yet.
 	Live    client.Reader
 	Metrics *Metrics
@@ -109,7 +113,15 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 	if err != nil {
 		return injection.Result{}, err
 	}
-	return injection.Inject(pod, request, settings), nil
+	result := injection.Inject(pod, request, settings)
+	if result.Pod == nil {
+		return result, nil
+	}
+	paused, err := p.Paused(ctx, req.Namespace, result.Lock)
+	if paused {
+		maps.Copy(result.Pod.Annotations, pauses.Annotations())
+	}
+	return result, err
 }
 
 // settingsFor returns the settings with the Secret's keys of the Pod's quorum. It ignores a quorum

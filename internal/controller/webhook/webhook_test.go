@@ -54,6 +54,7 @@ type hook struct {
 func newHook(live client.Reader) *hook {
 	h := &hook{quorums: &quorums{}, registry: prometheus.NewRegistry()}
 	h.Pods = webhook.Pods{Settings: settings(), Quorums: h.quorums, Live: live,
+		Paused:  func(context.Context, string, string) (bool, error) { return false, nil },
 		Metrics: webhook.NewMetrics(h.registry), Log: logr.Discard()}
 	return h
 }

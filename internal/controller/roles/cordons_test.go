@@ -1,0 +1,56 @@
+package roles
+
+import (
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/podlease/podlease/internal/annotations"
+)
+
+func TestRoleLeavesACordonedNode(t *testing.T) {
+	on := func(node, name string, edits ...edit) *corev1.Pod {
+		pod := podNamed(name, append([]edit{able, ofRevision("r1")}, edits...)...)
+		pod.Spec.NodeName = node
+		return pod
+	}
+	holds, asked := activeFor(time.Hour), annotated(annotations.StepDown, "cordon/uid-b")
+	ofJob := func(p *corev1.Pod) { p.OwnerReferences[0].APIVersion, p.OwnerReferences[0].Kind = "batch/v1", "Job" }
+	gate := annotated(annotations.Readiness, annotations.ReadinessGate)
+	holder, standby, lower := on("cordoned", "a", holds), on("free", "b"), map[string]string{"a": nodeCordoned}
+	type pods = []*corev1.Pod
+	for name, c := range map[string]struct {
+		pods   pods
+		newest map[string]release
+		want   planned
+	}{
+		"a standby elsewhere": {pods: pods{holder, standby, on("cordoned", "c")},
+			want: planned{lower: map[string]string{"a": nodeCordoned, "c": nodeCordoned}, stepDown: "a cordon/uid-b"}},
+		"a drain may still delete the Pod": {pods: pods{on("just", "a", holds), standby},
+			want: planned{lower: lower, requeueAfter: 2 * time.Second}},
+		"the standby did not take over": {pods: pods{on("cordoned", "a", holds, asked), standby}, want: planned{lower: lower}},
+		"the next cordon asks again": {pods: pods{on("free", "a", asked), standby},
+			want: planned{uncordoned: []types.UID{"uid-a"}}},
+		"all nodes are cordoned":       {pods: pods{holder, on("just", "b")}},
+		"the standby is unready":       {pods: pods{holder, on("free", "b", unready)}},
+		"the standby is paused":        {pods: pods{holder, on("free", "b", annotated(annotations.Paused, "true"))}},
+		"the holder is terminating":    {pods: pods{on("cordoned", "a", holds, deleted), standby}},
+		"a Job keeps its work":         {pods: pods{on("cordoned", "a", holds, ofJob), standby}},
+		"the only standby stays quick": {pods: pods{on("free", "a", holds), on("cordoned", "b")}},
+		"the role does not return to an old revision": {newest: newestIs("r2", 0),
+			pods: pods{on("cordoned", "a", holds, ofRevision("r2"), gate), standby},
+			want: planned{lower: map[string]string{"b": oldRevision}}},
+		"a rollout prefers another node": {newest: newestIs("r2", 0),
+			pods: pods{holder, on("cordoned", "b", ofRevision("r2"), gate), on("free", "c", ofRevision("r2"), gate)},
+			want: planned{lower: map[string]string{"a": oldRevision, "b": nodeCordoned}, stepDown: "a uid-c"}},
+		"the request of a rollout stays": {newest: newestIs("r2", 0),
+			pods: pods{on("cordoned", "a", holds, annotated(annotations.StepDown, "uid-c")),
+				on("free", "c", ofRevision("r2"), gate)},
+			want: planned{lower: map[string]string{"a": oldRevision}}},
+	} {
+		cordoned := map[string]time.Time{"cordoned": today.Add(-time.Minute), "just": today.Add(-time.Second)}
+		t.Run(name, func(t *testing.T) { expectPlanOf(t, facts{pods: c.pods, newest: c.newest, cordoned: cordoned}, c.want) })
+	}
+}

@@ -1,0 +1,90 @@
+package roles
+
+import (
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/podcache"
+	"github.com/podlease/podlease/internal/timing"
+)
+
+// lowestOwn is the lowest priority that users can set, and that old sidecars accept.
+const lowestOwn = -100
+
+// lowered has how far each reason ranks a Pod below the lowest priority that users have set in its
+// election. If the command of a new revision fails, an old Pod takes over before the other new Pods.
+var lowered = map[string]int{
+	nodeCordoned: -25, oldRevision: -50, appNotRunning: -100, commandNotTried: -100, commandFailed: -100,
+}
+
+// priorityChanges returns the annotations that must change on each Pod. A Pod with a reason gets a
+// limit, and the user's priority stays as it is.
+func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]string) map[types.UID]map[string]any {
+	floor := 0
+	for _, pod := range pods {
+		if !podcache.Finished(pod) {
+			floor = min(floor, ownPriority(pod))
+		}
+	}
+	changes := map[types.UID]map[string]any{}
+	for _, pod := range pods {
+		changes[pod.UID] = difference(pod.Annotations, priorityAnnotations(pod, reasons[pod.UID], floor))
+	}
+	return changes
+}
+
+func priorityAnnotations(pod *corev1.Pod, reason string, floor int) map[string]string {
+	want := map[string]string{
+		annotations.Lowered: reason, annotations.Priority: usersAnnotation(pod),
+		annotations.PriorityLimit: "", annotations.SavedPriority: "",
+	}
+	if reason == "" {
+		return want
+	}
+	limit := floor + lowered[reason]
+	want[annotations.PriorityLimit] = strconv.Itoa(limit)
+	if !readsLimit(pod) {
+		want[annotations.SavedPriority] = usersAnnotation(pod)
+		want[annotations.Priority] = strconv.Itoa(max(limit, lowestOwn))
+	}
+	return want
+}
+
+// readsLimit is false for an old sidecar, which follows only podlease.io/priority. The controller
+// borrows that annotation, and saves the user's value.
+func readsLimit(pod *corev1.Pod) bool {
+	status, _ := injection.ReadStatus(pod.Annotations)
+	return status.PriorityLimit
+}
+
+// usersAnnotation returns the value that the user has given podlease.io/priority, if any.
+func usersAnnotation(pod *corev1.Pod) string {
+	reason, present := pod.Annotations[annotations.Lowered], pod.Annotations[annotations.Priority]
+	limit, err := strconv.Atoi(pod.Annotations[annotations.PriorityLimit])
+	switch {
+	case reason == "":
+		return present
+	case err != nil: // an old controller has lowered the Pod
+		limit = lowered[reason]
+	case readsLimit(pod):
+		return present
+	}
+	if present == strconv.Itoa(max(limit, lowestOwn)) {
+		return pod.Annotations[annotations.SavedPriority]
+	}
+	return present // the user has changed it since
+}
+
+// ownPriority returns the priority of a Pod that is not lowered.
+func ownPriority(pod *corev1.Pod) int {
+	for _, value := range []string{usersAnnotation(pod), podcache.StartPriority(pod)} {
+		if n, err := strconv.Atoi(value); err == nil && timing.Priority(n).Valid() {
+			return timing.Priority(n).Effective()
+		}
+	}
+	return 0
+}

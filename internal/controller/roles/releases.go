@@ -1,0 +1,102 @@
+package roles
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/podlease/podlease/internal/controller/podcache"
+)
+
+// release is the newest revision of a workload.
+type release struct {
+	revision string
+	// minReady is how long a new Pod must be Ready before Kubernetes deletes an old one.
+	minReady time.Duration
+}
+
+// newestRevisions returns the newest revision of each workload whose rollout can depend on the
+// active role. It reads the owners only if a workload has Pods of several revisions.
+func (h *Handover) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map[string]release, error) {
+	byWorkload := map[string][]*corev1.Pod{}
+	for _, pod := range pods {
+		if revision(pod) != "" && !podcache.Finished(pod) && (readyWhenActive(pod) || waitsForCommand(pod)) {
+			byWorkload[workloadOf(pod)] = append(byWorkload[workloadOf(pod)], pod)
+		}
+	}
+	newest := map[string]release{}
+	for workload, pods := range byWorkload {
+		revisions := map[string]bool{}
+		for _, pod := range pods {
+			revisions[revision(pod)] = true
+		}
+		found, err := release{revision: revision(pods[0])}, error(nil)
+		if len(revisions) > 1 {
+			found, err = h.newest(ctx, pods[0].Namespace, pods)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if found.revision != "" {
+			newest[workload] = found
+		}
+	}
+	return newest, nil
+}
+
+// newest reads the newest revision from the owners of the Pods. The age of a Pod does not tell,
+// because Kubernetes may replace a Pod of an old revision during the rollout.
+func (h *Handover) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (release, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	newest, highest := release{}, int64(-1)
+	read := map[string]bool{}
+	for _, pod := range pods {
+		o := metav1.GetControllerOfNoCopy(pod)
+		if o == nil || read[o.Name] {
+			continue
+		}
+		read[o.Name] = true
+		key := types.NamespacedName{Namespace: namespace, Name: o.Name}
+		if o.Kind == "StatefulSet" {
+			return h.updateRevision(ctx, key)
+		}
+		set := &appsv1.ReplicaSet{}
+		if err := h.Live.Get(ctx, key, set); client.IgnoreNotFound(err) != nil {
+			return release{}, fmt.Errorf("read ReplicaSet %s: %w", key, err)
+		}
+		if n := replicaSetRevision(set); n > highest {
+			newest, highest = release{o.Name, seconds(set.Spec.MinReadySeconds)}, n
+		}
+	}
+	return newest, nil
+}
+
+func (h *Handover) updateRevision(ctx context.Context, key types.NamespacedName) (release, error) {
+	set := &appsv1.StatefulSet{}
+	if err := h.Live.Get(ctx, key, set); err != nil {
+		return release{}, client.IgnoreNotFound(fmt.Errorf("read StatefulSet %s: %w", key, err))
+	}
+	return release{set.Status.UpdateRevision, seconds(set.Spec.MinReadySeconds)}, nil
+}
+
+// revisionAnnotations are the annotations in which Deployments and Argo Rollouts write a revision's
+// number.
+var revisionAnnotations = []string{"deployment.kubernetes.io/revision", "rollout.argoproj.io/revision"}
+
+// replicaSetRevision returns the revision number of a ReplicaSet, or -1 if it has none.
+func replicaSetRevision(set *appsv1.ReplicaSet) int64 {
+	for _, a := range revisionAnnotations {
+		if n, err := strconv.ParseInt(set.Annotations[a], 10, 64); err == nil {
+			return n
+		}
+	}
+	return -1
+}

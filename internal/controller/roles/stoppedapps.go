@@ -1,0 +1,59 @@
+package roles
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/annotations"
+)
+
+// stoppedTooLong is how long the active Pod's app container may be down before the role moves to
+// another Pod.
+const stoppedTooLong = 3 * time.Second
+
+// planStoppedApps moves the role away from a Pod whose app container does not run. The Pod has the
+// lowest priority until its container works again.
+func (p *planner) planStoppedApps() {
+	standbyRuns := p.standbyRuns()
+	for _, c := range p.candidates {
+		before := c.Annotations[annotations.Lowered] == appNotRunning
+		switch {
+		case !c.alive:
+		case before && (c.app.running.IsZero() || !p.lasted(c.app.running, worksAfter)):
+			p.lower[c.UID] = appNotRunning
+		case standbyRuns && p.stopped(c):
+			p.lower[c.UID] = appNotRunning
+		}
+		if c.active && c.app.running.IsZero() && p.lower[c.UID] == appNotRunning && standbyRuns {
+			p.stepDown = stepDown{
+				pod: c.Pod, value: c.Annotations[annotations.ActiveSince], eventType: corev1.EventTypeWarning,
+				reason: fmt.Sprintf("container %s has not run since %s, but a standby's container runs: "+
+					"see kubectl describe pod --namespace %s %s",
+					c.app.name, c.app.stopped.UTC().Format(time.TimeOnly), c.Namespace, c.Name),
+			}
+		}
+	}
+}
+
+// stopped reports whether the app container has been down for too long. It returns false for a
+// standby whose container has never started, because that container may only be slow. If the Pod is
+// active, only the time since then counts: the kubelet reports a start late.
+func (p *planner) stopped(c candidate) bool {
+	since := c.app.stopped
+	if c.app.ended == nil && c.activeSince().After(since) {
+		since = c.activeSince()
+	}
+	return !c.app.stopped.IsZero() && (c.active || c.app.ended != nil) && p.lasted(since, stoppedTooLong)
+}
+
+// standbyRuns reports whether a standby whose app runs can take over.
+func (p *planner) standbyRuns() bool {
+	return slices.ContainsFunc(p.candidates, func(c candidate) bool {
+		reason := p.lower[c.UID]
+		return !c.active && c.canTakeOver() && c.Annotations[annotations.Lowered] != appNotRunning &&
+			(reason == "" || reason == oldRevision)
+	})
+}

@@ -1,0 +1,60 @@
+package cluster_test
+
+import (
+	"context"
+	"maps"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/pauses"
+	"github.com/podlease/podlease/internal/testkit/kubetest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+var _ = Describe("The record of a pause", func() {
+	recorded := func(ctx context.Context, ns string) map[string]string {
+		GinkgoHelper()
+		m, err := admin.CoreV1().ConfigMaps(ns).Get(ctx, "podlease-paused", metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		return m.Data
+	}
+
+	It("lasts until resume, which needs no Pod", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "pauses")
+		for _, name := range []string{"web", "cart"} {
+			pod{ns, name, name + "-a", "active", nil, nil}.create(ctx)
+			Expect(podlease(ctx, "pause", "-n", ns, name).stderr).To(BeEmpty())
+		}
+		Expect(recorded(ctx, ns)).To(ConsistOf("pauses/web", "pauses/cart"))
+		Expect(podlease(ctx, "resume", "pauses/cart").code).To(BeZero())
+		Expect(recorded(ctx, ns)).To(Equal(map[string]string{pauses.Key("pauses/web"): "pauses/web"}))
+		Expect(admin.CoreV1().Pods(ns).Delete(ctx, "web-a", *metav1.NewDeleteOptions(0))).To(Succeed())
+		Expect(podlease(ctx, "resume", "-n", ns, "web").stdout).To(Equal("lock pauses/web resumed: it has no Pods now\n"))
+		Expect(recorded(ctx, ns)).To(BeEmpty())
+	}, SpecTimeout(timeout))
+
+	It("is missing, with a warning, if the user may only patch Pods", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "pauses-of-pods")
+		pod{ns, "web", "web-a", "active", nil, nil}.create(ctx)
+		allow(ctx, ns, "default", rbacv1.PolicyRule{
+			APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list", "patch"},
+		})
+		token, err := kubetest.Token(ctx, admin, ns, "default", nil)
+		Expect(err).NotTo(HaveOccurred())
+		var r result
+		Eventually(ctx, func() int { r = podleaseAs(ctx, token, ns, "pause", "web"); return r.code }).Should(BeZero())
+		Expect(r.stderr).To(ContainSubstring("the pause ends when Kubernetes creates a new Pod"))
+		Expect(annotation(ctx, ns, "web-a", "podlease.io/paused")).To(Equal("true"))
+		Expect(podleaseAs(ctx, token, ns, "resume", "web").code).To(BeZero())
+		Expect(annotation(ctx, ns, "web-a", "podlease.io/paused")).To(Equal("false"))
+
+		pod{ns, "web", "web-b", "standby", nil, func(p *corev1.Pod) {
+			maps.Copy(p.Annotations, pauses.Annotations())
+		}}.create(ctx)
+		Expect(podleaseAs(ctx, token, ns, "resume", "web").stderr).To(ContainSubstring("remove the pause from ConfigMap"))
+	}, SpecTimeout(timeout))
+})
