@@ -66,6 +66,8 @@ clusterName: ""
 roleLabel: podlease.io/role
 
 sidecar:
+  # -- Default of the annotation podlease.io/idle-counters.
+  idleCounters: ""
   image:
     # -- Image of the sidecar.
     repository: ghcr.io/podlease/podlease-sidecar

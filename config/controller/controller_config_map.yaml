@@ -21,6 +21,7 @@ data:
       defaults:
         cpu: "100m"
         fencing: ""
+        idleCounters: ""
         logLevel: ""
         memory: "64Mi"
         nodeTimeout: ""

@@ -1,6 +1,9 @@
 package podsettings
 
-import "github.com/podlease/podlease/internal/annotations"
+import (
+	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/naming"
+)
 
 const durationPattern = `^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$`
 
@@ -62,6 +65,12 @@ var table = []Key{
 		Name: annotations.Fencing, Author: User, Builtin: annotations.FencingRedis, Flag: "fencing", Chart: "fencing",
 		Meaning: "The source of fencing tokens: a counter on the Redis nodes, a counter in a Lease object, or none.",
 		Values:  []string{annotations.FencingRedis, annotations.FencingKubernetes, annotations.Off},
+	},
+	{
+		Name: annotations.Prefix + "idle-counters", Author: User, Default: "the chart's, else `keep`",
+		Flag: "idle-counters", Chart: "idleCounters",
+		Meaning: "Whether the fencing counter of an idle lock expires. Give all candidates of a lock the same value.",
+		Values:  []string{naming.KeepCounters, naming.ExpireCounters},
 	},
 	{
 		Name: annotations.LogLevel, Author: User, Default: "the chart's, else `info`", Flag: "log-level", Chart: "logLevel",
