@@ -1,4 +1,4 @@
-package cli
+package standalone
 
 import (
 	"context"
@@ -12,15 +12,16 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-func (o *execOptions) run(ctx context.Context, p execcmd.Process) error {
+// Run runs the command while the sidecar, or a candidate in this process, is active.
+func (o *Options) Run(ctx context.Context, p execcmd.Process) error {
 	if o.Sidecar != "" {
 		return o.Follow(ctx, p)
 	}
-	return o.Run(ctx, p, o.openLease)
+	return o.Options.Run(ctx, p, o.openLease)
 }
 
 // openLease returns the leadership of a candidate in this process. The caller must call end.
-func (o *execOptions) openLease(log logr.Logger) (l guard.Leadership, end func(), err error) {
+func (o *Options) openLease(log logr.Logger) (l guard.Leadership, end func(), err error) {
 	for _, warning := range o.warnings {
 		log.Info("warning", "about", warning)
 	}
