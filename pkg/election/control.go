@@ -79,3 +79,7 @@ func (c *Candidate) SetPriority(p int) {
 // SetYielding sets whether the candidate contends after all candidates that do not yield, whatever
 // their priority. It does not end a term.
 func (c *Candidate) SetYielding(yielding bool) { c.contender.SetYielding(yielding) }
+
+// LimitPriority makes the candidate contend with at most this priority, from -200 to 0, whatever
+// SetPriority says. A limit below -100 ranks it behind every candidate without a limit.
+func (c *Candidate) LimitPriority(limit int) { c.contender.LimitPriority(limit) }

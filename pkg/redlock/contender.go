@@ -134,6 +134,10 @@ func (c *Contender) waitError(stopped error) error {
 // contends at once, with -100 a quarter of the TTL later.
 func (c *Contender) SetPriority(p int) { c.step(event{kind: eventPriority, priority: p}) }
 
+// LimitPriority makes the candidate contend with at most this priority, from -200 to 0, whatever
+// SetPriority says. A limit below -100 ranks it behind every candidate without a limit.
+func (c *Contender) LimitPriority(limit int) { c.step(event{kind: eventLimit, priority: limit}) }
+
 // SetYielding sets whether this candidate contends after all candidates that do not yield, whatever
 // their priority. It still acquires the lease if none of them does.
 func (c *Contender) SetYielding(yielding bool) {

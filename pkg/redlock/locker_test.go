@@ -862,10 +862,12 @@ func (w *world) handOvers(candidates, times int) {
 }
 
 func TestLowerPriorityContendsLater(t *testing.T) {
-	for name, test := range map[string]struct{ low, high int }{
-		"lowest and highest":     {-100, 0},
-		"both below the default": {-80, -20},
-		"a small difference":     {-5, 0},
+	for name, test := range map[string]struct{ low, high, limit int }{
+		"a limit below the lowest priority": {0, -100, -125},
+		"a limit raises no priority":        {-80, -50, -20},
+		"lowest and highest":                {-100, 0, 0},
+		"both below the default":            {-80, -20, 0},
+		"a small difference":                {-5, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(w *world) {
@@ -875,6 +877,9 @@ func TestLowerPriorityContendsLater(t *testing.T) {
 				for id, p := range map[string]int{"low": test.low, "high": test.high} {
 					c := w.client(id).NewContender("orders")
 					c.SetPriority(p)
+					if id == "low" {
+						c.LimitPriority(test.limit)
+					}
 					go func() {
 						if le, err := c.Acquire(context.Background()); err == nil {
 							got <- id

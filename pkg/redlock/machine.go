@@ -38,8 +38,10 @@ type machine struct {
 	state    state
 	once     bool          // the machine makes only one attempt
 	delay    time.Duration // how much later a lower priority makes this candidate contend
-	yielding bool          // this candidate contends after those of every priority
-	peers    []peer        // by node
+	priority int
+	limit    int    // of the priority
+	yielding bool   // this candidate contends after those of every priority
+	peers    []peer // by node
 	// listening says that the driver must subscribe to release notices. A first attempt that succeeds
 	// needs no subscription.
 	listening bool
@@ -154,6 +156,7 @@ const (
 	eventRelease                    // the workload has stopped: release the lease
 	eventProbe                      // ask every node who holds the lock
 	eventPriority                   // the priority changed
+	eventLimit                      // the limit of the priority changed
 	eventYielding                   // the candidate begins or ceases to yield
 	eventNotice                     // a node's subscription delivered a notice
 	eventReply                      // a request was answered, or failed
@@ -172,7 +175,7 @@ type event struct {
 
 	lease    string // the token of the lease that a command is for: a late release must never end the next lease
 	record   string // eventRecord
-	priority int    // eventPriority: -100 to 0
+	priority int    // eventPriority, eventLimit
 	yielding bool   // eventYielding
 	node     int    // eventNotice
 	notice   Notice // eventNotice
@@ -257,7 +260,9 @@ func (m *machine) onCommand(now time.Duration, e event) {
 	case eventProbe:
 		m.probeAll(now)
 	case eventPriority:
-		m.delay = m.servers.opt.TTL * time.Duration(-min(max(e.priority, -100), 0)) / 400
+		m.rank(max(e.priority, -100), m.limit)
+	case eventLimit:
+		m.rank(m.priority, max(e.priority, -200))
 	case eventYielding:
 		m.yielding = e.yielding
 	case eventTick, eventNotice, eventReply:
@@ -324,3 +329,9 @@ func (m *machine) randomWait(limit time.Duration) time.Duration {
 
 // never is later than every other time.
 const never = time.Duration(1<<63 - 1)
+
+// rank sets the delay that follows from a priority and its limit.
+func (m *machine) rank(priority, limit int) {
+	m.priority, m.limit = priority, limit
+	m.delay = m.servers.opt.TTL * time.Duration(-min(priority, limit, 0)) / 400
+}

@@ -187,7 +187,7 @@ var _ = Describe("The controller moves the role", func() {
 		reportRunning(ctx, now)
 		Eventually(annotationsOf(ctx, old)).Should(And(HaveKeyWithValue("podlease.io/step-down", string(now.UID)),
 			HaveKeyWithValue("podlease.io/lowered", "OldRevision")))
-		Expect(annotationsOf(ctx, now)()).NotTo(HaveKey("podlease.io/priority"))
+		Expect(annotationsOf(ctx, now)()).NotTo(HaveKey("podlease.io/priority-limit"))
 	})
 
 	It("away from a Pod whose app container does not run, and records an event", func(ctx SpecContext) {
@@ -201,11 +201,12 @@ var _ = Describe("The controller moves the role", func() {
 		reportCrash(ctx, broken)
 		Eventually(annotationsOf(ctx, broken)).Should(And(
 			HaveKeyWithValue("podlease.io/step-down", since.UTC().Format(time.RFC3339)),
-			HaveKeyWithValue("podlease.io/priority", "-100"), HaveKeyWithValue("podlease.io/lowered", "AppNotRunning")))
+			HaveKeyWithValue("podlease.io/priority-limit", "-100"), HaveKeyWithValue("podlease.io/lowered", "AppNotRunning")))
 		Eventually(eventsOf(ctx, broken)).Should(ContainElement(And(HavePrefix("RoleMoved: "),
 			ContainSubstring("container app has not run since"))))
 		reportRunning(ctx, broken)
-		Eventually(annotationsOf(ctx, broken)).ShouldNot(Or(HaveKey("podlease.io/priority"), HaveKey("podlease.io/lowered")))
+		Eventually(annotationsOf(ctx, broken)).ShouldNot(Or(
+			HaveKey("podlease.io/priority-limit"), HaveKey("podlease.io/lowered")))
 	})
 
 	It("to a new revision with on-loss=exec, and back if its command fails", func(ctx SpecContext) {
@@ -240,7 +241,7 @@ var _ = Describe("The controller moves the role", func() {
 		Eventually(works(bad)).Should(Equal("False CommandFailed"))
 		Eventually(eventsOf(ctx, bad)).Should(ContainElement(And(HavePrefix("CommandFailed: "),
 			ContainSubstring("kubectl delete pod --namespace "+ns+" "+bad.Name))))
-		Eventually(annotationsOf(ctx, old)).ShouldNot(HaveKey("podlease.io/priority"))
+		Eventually(annotationsOf(ctx, old)).ShouldNot(HaveKey("podlease.io/priority-limit"))
 		beginTerm(ctx, old, time.Now())
 		Consistently(annotationsOf(ctx, old), "500ms").Should(HaveKeyWithValue("podlease.io/step-down", string(bad.UID)),
 			"the controller moved the role to the failing command again")

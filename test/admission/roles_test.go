@@ -57,6 +57,20 @@ var _ = Describe("The controller follows", func() {
 		Expect(annotationsOf(ctx, holder)()).To(HaveKeyWithValue("podlease.io/priority", "-100"))
 	})
 
+	It("the kubelet's verdict on an exec probe, and passes it to the sidecar", func(ctx SpecContext) {
+		p := pod()
+		p.Spec.Containers[0].ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{
+			Exec: &corev1.ExecAction{Command: []string{"/check"}},
+		}}
+		p = admitted(ctx, namespace(ctx), p)
+		reportRunning(ctx, p)
+		Eventually(annotationsOf(ctx, p)).ShouldNot(HaveKey("podlease.io/unready"))
+		reportCrash(ctx, p)
+		Eventually(annotationsOf(ctx, p)).Should(HaveKeyWithValue("podlease.io/unready", "app"))
+		reportRunning(ctx, p)
+		Eventually(annotationsOf(ctx, p)).ShouldNot(HaveKey("podlease.io/unready"))
+	})
+
 	It("a fail-over without fencing tokens, and clears the dead Pod's label", func(ctx SpecContext) {
 		ns := namespace(ctx)
 		dead, next := admitted(ctx, ns, pod("fencing", "off")), admitted(ctx, ns, pod("fencing", "off"))

@@ -56,7 +56,7 @@ func specsOfFailures() {
 				pod, err := client.CoreV1().Pods(ns).Get(ctx, from.Candidate, metav1.GetOptions{})
 				g.Expect(err).NotTo(HaveOccurred())
 				g.Expect(pod.Status.ContainerStatuses[0].State.Running).NotTo(BeNil())
-				g.Expect(pod.Annotations).NotTo(HaveKey("podlease.io/priority"))
+				g.Expect(pod.Annotations).NotTo(HaveKey("podlease.io/priority-limit"))
 			}).WithContext(ctx).WithTimeout(timeout).WithPolling(200 * time.Millisecond).Should(Succeed())
 			v.expectOneLabel()
 			v.expectExclusion()

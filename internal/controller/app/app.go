@@ -228,6 +228,7 @@ func (a *app) addControllers() error {
 		a.namespaces.SetupWithManager(a.manager, a.GracePeriod),
 		staleRoles.SetupWithManager(a.manager, metrics.Registry),
 		handover.SetupWithManager(a.manager),
+		(&roles.Verdicts{Client: c, Log: a.log.WithName("verdicts")}).SetupWithManager(a.manager),
 		a.manager.Add(missing),
 		a.manager.Add(lists),
 		a.manager.Add(placement),

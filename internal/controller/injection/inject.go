@@ -207,7 +207,7 @@ func ReadStatus(podAnnotations map[string]string) (s Status, ok bool) {
 
 func (i *injector) addMetadata() {
 	raw, err := json.Marshal(Status{
-		Version: i.settings.Version, Image: i.settings.Image, Pod: NameOf(i.pod), UnstableName: i.unstableName,
+		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: true, Pod: NameOf(i.pod), UnstableName: i.unstableName,
 		Lock: i.lock, Quorum: i.set.Quorum, Fencing: i.set.Fencing, App: i.appName(), Verdicts: i.verdicts(),
 	})
 	if err != nil {

@@ -84,7 +84,8 @@ func TestMetadata(t *testing.T) {
 		t.Errorf("annotations %v", r.Pod.Annotations)
 	}
 	status, ok := injection.ReadStatus(r.Pod.Annotations)
-	want := injection.Status{Version: "1.0.0", Image: "example.com/podlease-sidecar:1", Lock: "shop/orders",
+	want := injection.Status{PriorityLimit: true,
+		Version: "1.0.0", Image: "example.com/podlease-sidecar:1", Lock: "shop/orders",
 		Quorum: "default", Fencing: "redis", App: "app", Pod: "orders-"}
 	if !ok || status != want {
 		t.Errorf("status %+v, want %+v", status, want)

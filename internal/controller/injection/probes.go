@@ -18,6 +18,9 @@ import (
 // headerFlag is a flag of podlease exec probe.
 const headerFlag = "--header="
 
+// ReadinessOf describes the readiness probe of a container.
+func ReadinessOf(c *corev1.Container) probe.Spec { return specOf(c, c.ReadinessProbe) }
+
 // specOf describes a probe of the container, which may be nil. The result is the same after
 // wrapProbes.
 func specOf(c *corev1.Container, p *corev1.Probe) probe.Spec {

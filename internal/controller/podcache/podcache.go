@@ -25,7 +25,7 @@ const (
 var cachedAnnotations = []string{
 	annotations.Status, annotations.Readiness, annotations.Paused, annotations.StepDown, annotations.Priority,
 	annotations.Lowered, annotations.FencingToken, annotations.ActiveSince, annotations.DeletionCost,
-	annotations.PriorityLimit, annotations.SavedPriority, annotations.LockPaused,
+	annotations.PriorityLimit, annotations.SavedPriority, annotations.LockPaused, annotations.Unready, annotations.Copy,
 }
 
 // Trim returns a function that removes all fields that the controllers do not read, before the

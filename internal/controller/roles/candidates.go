@@ -105,6 +105,7 @@ func conditionOf(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondit
 // canTakeOver reports whether the Pod's sidecar contends and its other containers are ready.
 func (c candidate) canTakeOver() bool {
 	if !c.alive || c.Annotations[annotations.Paused] == annotations.True ||
+		c.Annotations[annotations.Copy] == annotations.CopyStandby ||
 		len(c.Status.ContainerStatuses) != len(c.Spec.Containers) {
 		return false
 	}

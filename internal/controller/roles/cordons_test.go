@@ -35,6 +35,7 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 			want: planned{uncordoned: []types.UID{"uid-a"}}},
 		"all nodes are cordoned":       {pods: pods{holder, on("just", "b")}},
 		"the standby is unready":       {pods: pods{holder, on("free", "b", unready)}},
+		"the standby is a debug copy":  {pods: pods{holder, on("free", "b", having("copy=standby"))}},
 		"the standby is paused":        {pods: pods{holder, on("free", "b", annotated(annotations.Paused, "true"))}},
 		"the holder is terminating":    {pods: pods{on("cordoned", "a", holds, deleted), standby}},
 		"a Job keeps its work":         {pods: pods{on("cordoned", "a", holds, ofJob), standby}},

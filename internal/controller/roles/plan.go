@@ -7,10 +7,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/timing"
 )
 
 // worksAfter is how long a container must run before it counts as working.
-const worksAfter = 10 * time.Second
+const worksAfter = timing.Trial
 
 // Reasons for a lower priority, and for the condition podlease.io/command-works.
 const (

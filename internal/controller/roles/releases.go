@@ -100,3 +100,5 @@ func replicaSetRevision(set *appsv1.ReplicaSet) int64 {
 	}
 	return -1
 }
+
+func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }

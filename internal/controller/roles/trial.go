@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/controller/injection"
 )
 
 const (
@@ -29,30 +30,12 @@ type probeTimes struct {
 }
 
 func probeTimesOf(c *corev1.Container) probeTimes {
-	r := c.ReadinessProbe
-	if r == nil {
+	if c.ReadinessProbe == nil {
 		return probeTimes{}
 	}
-	t := probeTimes{verdictAfter: rounds(r, r.FailureThreshold) + seconds(r.TimeoutSeconds) + statusDelay}
-	delay := r.InitialDelaySeconds
-	if l := c.LivenessProbe; l != nil {
-		delay = max(delay, l.InitialDelaySeconds)
-	}
-	t.startLimit = worksAfter + t.verdictAfter + seconds(delay) + rounds(r, r.SuccessThreshold)
-	if s := c.StartupProbe; s != nil {
-		t.startLimit += seconds(s.InitialDelaySeconds) + rounds(s, s.FailureThreshold)
-	}
-	return t
-}
-
-// rounds returns the longest time for n runs of a probe.
-func rounds(p *corev1.Probe, n int32) time.Duration {
-	return seconds(int64(n) * int64(max(p.PeriodSeconds, p.TimeoutSeconds)))
-}
-
-// seconds returns at most a year, so that no sum overflows.
-func seconds[N int32 | int64](n N) time.Duration {
-	return time.Duration(min(n, 365*24*60*60)) * time.Second
+	r := injection.ReadinessOf(c)
+	verdict := r.Lag() + statusDelay
+	return probeTimes{verdictAfter: verdict, startLimit: worksAfter + verdict + r.Startup() + r.PassFor()}
 }
 
 func (a appState) probed() bool { return a.probes != probeTimes{} }

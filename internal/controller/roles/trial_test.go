@@ -10,7 +10,7 @@ import (
 	"github.com/podlease/podlease/internal/annotations"
 )
 
-// probed gives the app a readiness probe whose verdict comes after 18 s. Its start limit is 33 s.
+// probed gives the app a readiness probe whose verdict comes after 18 s. Its start limit is 28 s.
 func probed(p *corev1.Pod) {
 	p.Spec.Containers[0].ReadinessProbe = &corev1.Probe{
 		PeriodSeconds: 5, TimeoutSeconds: 1, FailureThreshold: 3, SuccessThreshold: 1,
@@ -43,10 +43,10 @@ func TestTrialNeedsReadiness(t *testing.T) {
 		"the kubelet's verdict is that of the standby": {pod: []edit{activeFor(12 * s), failing}, old: 2,
 			condition: "False CommandOnTrial", requeue: 6 * s},
 		"a slow start keeps the role": {pod: []edit{activeFor(20 * s), failing, unready}, old: 2,
-			condition: "False CommandOnTrial", requeue: 13 * s},
-		"never ready": {pod: []edit{activeFor(33 * s), failing, unready}, old: 2,
+			condition: "False CommandOnTrial", requeue: 8 * s},
+		"never ready": {pod: []edit{activeFor(28 * s), failing, unready}, old: 2,
 			condition: "False CommandNotReady", handsBack: true},
-		"never ready, and no old Pod can take over": {pod: []edit{activeFor(33 * s), unready}, old: 1, oldPod: unready,
+		"never ready, and no old Pod can take over": {pod: []edit{activeFor(28 * s), unready}, old: 1, oldPod: unready,
 			condition: "False CommandNotReady"},
 		"the failure outlasts the term": {pod: []edit{gated(commandNotReady)}, old: 1, condition: "False CommandNotReady"},
 		"the sidecar has handed back by itself": {pod: []edit{gated(commandStarted)}, old: 1, oldPod: activeFor(s),
@@ -106,16 +106,16 @@ func TestStartLimitFollowsTheProbes(t *testing.T) {
 		seconds int
 	}{
 		"no readiness probe": {func(c *corev1.Container) { c.ReadinessProbe = nil }, 0},
-		"initial delay":      {func(c *corev1.Container) { c.ReadinessProbe.InitialDelaySeconds = 20 }, 53},
-		"slow replies":       {func(c *corev1.Container) { c.ReadinessProbe.TimeoutSeconds = 10 }, 62},
-		"success threshold":  {func(c *corev1.Container) { c.ReadinessProbe.SuccessThreshold = 3 }, 43},
-		"liveness probe":     {func(c *corev1.Container) { c.LivenessProbe = &corev1.Probe{InitialDelaySeconds: 60} }, 93},
+		"initial delay":      {func(c *corev1.Container) { c.ReadinessProbe.InitialDelaySeconds = 20 }, 48},
+		"slow replies":       {func(c *corev1.Container) { c.ReadinessProbe.TimeoutSeconds = 10 }, 52},
+		"success threshold":  {func(c *corev1.Container) { c.ReadinessProbe.SuccessThreshold = 3 }, 38},
+		"liveness probe":     {func(c *corev1.Container) { c.LivenessProbe = &corev1.Probe{InitialDelaySeconds: 60} }, 88},
 		"startup probe": {func(c *corev1.Container) {
 			c.StartupProbe = &corev1.Probe{InitialDelaySeconds: 7, PeriodSeconds: 10, FailureThreshold: 30}
-		}, 340},
+		}, 335},
 		"endless startup probe": {func(c *corev1.Container) {
 			c.StartupProbe = &corev1.Probe{PeriodSeconds: 10, FailureThreshold: 1<<31 - 1}
-		}, 365*24*60*60 + 33},
+		}, 24*60*60 + 28},
 	} {
 		pod := podNamed("a", probed)
 		c.change(&pod.Spec.Containers[0])

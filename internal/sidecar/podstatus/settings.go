@@ -17,6 +17,7 @@ type Controls interface {
 	Pause() error
 	Resume() error
 	SetPriority(p int)
+	LimitPriority(limit int)
 }
 
 // Settings applies the Pod's live annotations to a candidate. Only one goroutine may use it.
@@ -32,6 +33,7 @@ type Settings struct {
 	stepDown        string
 	paused          bool
 	priority        int
+	limit           int
 	refused         map[string]string // the last value by key, so that a wrong one is logged once
 }
 
@@ -50,6 +52,7 @@ func (s *Settings) Apply(annotated map[string]string) {
 	s.readPriority(annotated[annotations.Priority])
 	s.turn.see(annotated[annotations.Turn], !s.applied)
 	s.applyPriority(s.turn.priority(s.userPriority))
+	s.applyLimit(annotated[annotations.Lowered], annotated[annotations.PriorityLimit])
 	s.applyPaused(annotated[annotations.Paused])
 	s.applyStepDown(annotated[annotations.StepDown])
 	s.applied = true
@@ -103,6 +106,21 @@ func (s *Settings) applyPriority(priority int) {
 	s.log.Info("priority changed", "from", s.priority, "to", priority)
 	s.priority = priority
 	s.controls.SetPriority(priority)
+}
+
+// applyLimit follows the controller's limit only while it has a reason, because an old controller
+// removes only the reason. A user's choice of a successor counts more.
+func (s *Settings) applyLimit(reason, value string) {
+	limit := 0
+	if n, err := strconv.Atoi(value); err == nil && reason != "" {
+		limit = s.turn.priority(n)
+	}
+	if limit == s.limit {
+		return
+	}
+	s.log.Info("priority limit changed", "from", s.limit, "to", limit, "reason", reason)
+	s.limit = limit
+	s.controls.LimitPriority(limit)
 }
 
 func (s *Settings) refuse(key, value, allowed string) {

@@ -28,6 +28,7 @@ func (v *verbs) StepDown(d time.Duration) error { return v.record(fmt.Sprint("st
 func (v *verbs) Pause() error                   { return v.record("pause") }
 func (v *verbs) Resume() error                  { return v.record("resume") }
 func (v *verbs) SetPriority(p int)              { _ = v.record(fmt.Sprint("priority ", p)) }
+func (v *verbs) LimitPriority(p int)            { _ = v.record(fmt.Sprint("limit ", p)) }
 
 func (v *verbs) record(call string) error {
 	v.calls = append(v.calls, call)
@@ -65,6 +66,12 @@ func TestLiveSettings(t *testing.T) {
 		},
 		"a positive priority acts as 0": {
 			[]values{{annotations.Priority: "100"}, {annotations.Priority: "1"}}, []string{"priority 0"},
+		},
+		"a limit ends with its reason": {
+			[]values{
+				{annotations.Lowered: "OldRevision", annotations.PriorityLimit: "-150"}, {annotations.PriorityLimit: "-150"},
+			},
+			[]string{"limit -150", "limit 0"},
 		},
 		"priority of the start": {
 			[]values{{annotations.Priority: "-5"}, {annotations.Priority: "-7"}}, []string{"priority -7"},
