@@ -171,8 +171,16 @@ var table = []Key{
 	{Name: annotations.ActiveSince, Author: Podlease, Meaning: "When the term began, while the Pod is active."},
 	{
 		Name: annotations.Lowered, Author: Podlease,
-		Meaning: "Why the controller has lowered the Pod's `priority`. When the reason no longer applies, " +
-			"the controller removes this annotation and restores the priority.",
+		Meaning: "Why the controller [ranks the Pod lower](controller.md#priorities), while the reason applies.",
+	},
+	{Name: annotations.PriorityLimit, Author: Podlease, Meaning: "The highest priority of a lowered Pod."},
+	{
+		Name: annotations.SavedPriority, Author: Podlease,
+		Meaning: "Your `priority`, while the controller has replaced it for an old sidecar.",
+	},
+	{
+		Name: annotations.LockPaused, Author: Podlease,
+		Meaning: "`\"true\"` while `podlease pause` applies to the Pod's lock.",
 	},
 	{
 		Name: annotations.Unready, Author: Podlease,
