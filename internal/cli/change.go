@@ -4,33 +4,23 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/settings"
 )
 
-const changeRights = "You need permission to list and patch Pods."
-
-func (t *tool) stepDownCommand() *cobra.Command {
-	return t.changeCommand(&cobra.Command{
-		Use: "step-down [flags] NAME", Short: "ask the active Pod of a lock or workload to hand over",
-		Long: "Sets the annotation podlease.io/step-down of the active Pod to a new value. Then its sidecar hands\n" +
-			"the lease over to another Pod. " + changeRights,
-		Example: t.examples(
-			[2]string{"step-down web", "the workload web in the current namespace"},
-			[2]string{"step-down team/web", "the lock team/web"},
-		),
-	}, t.stepDown)
-}
-
 // changeFunc changes the Pods of one lock.
 type changeFunc func(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error
 
-func (t *tool) changeCommand(c *cobra.Command, change changeFunc) *cobra.Command {
+// flagGroup is a part of the options of a command.
+type flagGroup interface {
+	addFlags(f *settings.Flags)
+	check(f *settings.Flags) error
+}
+
+func (t *tool) changeCommand(c *cobra.Command, change changeFunc, groups ...flagGroup) *cobra.Command {
 	c.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) != 1 || args[0] == "" {
 			return &settings.Error{Text: fmt.Sprintf(
@@ -39,11 +29,16 @@ func (t *tool) changeCommand(c *cobra.Command, change changeFunc) *cobra.Command
 		return nil
 	}
 	var opt clusterOptions
+	groups = append(groups, &opt)
 	t.command(c, func(flags *settings.Flags) action {
-		opt.addFlags(flags)
+		for _, g := range groups {
+			g.addFlags(flags)
+		}
 		return func(ctx context.Context, args []string) error {
-			if err := opt.check(flags); err != nil {
-				return err
+			for _, g := range groups {
+				if err := g.check(flags); err != nil {
+					return err
+				}
 			}
 			k, err := connect(opt.Config, "run podlease-sidecar "+c.Name()+" beside the sidecar")
 			if err != nil {
@@ -65,28 +60,4 @@ func findLock(
 			command, name, strings.Join(locks, ", "))}
 	}
 	return candidates, err
-}
-
-func (t *tool) stepDown(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
-	candidates, err := findLock(ctx, k, scope, "step-down", name)
-	if err != nil {
-		return err
-	}
-	var active []cluster.Candidate
-	for _, c := range candidates {
-		if c.Label() == annotations.RoleActive {
-			active = append(active, c)
-		}
-	}
-	standbys := len(candidates) - len(active)
-	if len(active) == 0 {
-		return fmt.Errorf("no Pod is active for lock %q, standbys: %d", candidates[0].Lock, standbys)
-	}
-	for _, c := range active {
-		if err := k.Annotate(ctx, c, annotations.StepDown, time.Now().UTC().Format(time.RFC3339Nano)); err != nil {
-			return err
-		}
-		fmt.Fprintf(t.Stdout, "asked pod %s to step down, standbys: %d\n", c.ID(), standbys)
-	}
-	return nil
 }

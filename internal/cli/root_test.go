@@ -47,6 +47,7 @@ var wrongCommandLines = map[string]struct {
 	"doctor, quarantine": {
 		args: []string{"doctor", "--redis=a:1", "--quarantine=-1s"}, want: []string{"--quarantine", `"-1s"`},
 	},
+	"step-down, timeout": {args: []string{"step-down", "a", "--timeout=-1s"}, want: []string{"--timeout", `"-1s"`}},
 	"step-down, nothing": {args: []string{"step-down"}, want: []string{"step-down", "want one"}},
 	"pause, two":         {args: []string{"pause", "a", "b"}, want: []string{"pause", "want one"}},
 	"exec, no command":   {args: []string{"exec", "--lock=l", "--redis=a:1"}, want: []string{`"--"`, "CMD"}},

@@ -46,7 +46,12 @@ func specsOfTool(shop workload) {
 		holds(from.Candidate)
 		code, output := podlease("step-down", shop.String())
 		Expect(code).To(BeZero(), output)
-		holds(v.active(ctx, from.Candidate).Candidate)
+		next := v.active(ctx, from.Candidate).Candidate
+		Expect(output).To(HaveSuffix(next + " is active\n"))
+		holds(next)
+		code, output = podlease("step-down", shop.String(), "--to", from.Candidate)
+		Expect(code).To(BeZero(), output)
+		Expect(v.active(ctx, next).Candidate).To(Equal(from.Candidate), output)
 
 		Eventually(func(g Gomega) { // the labels may change during the first run
 			code, output := podlease("doctor")

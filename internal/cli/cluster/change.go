@@ -9,11 +9,16 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Annotate sets a live annotation of a candidate's Pod. The sidecar reads it within seconds.
+// Annotate sets a live annotation of a candidate's Pod. The sidecar reads it within seconds. An
+// empty value removes the annotation.
 func (c *Cluster) Annotate(ctx context.Context, candidate Candidate, key, value string) error {
+	changed := map[string]*string{key: &value}
+	if value == "" {
+		changed[key] = nil
+	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid":         candidate.UID, // the patch fails if a new Pod has the same name
-		"annotations": map[string]string{key: value},
+		"annotations": changed,
 	}})
 	if err != nil {
 		return err

@@ -110,10 +110,10 @@ var _ = Describe("podlease step-down, pause and resume", func() {
 		pod{ns, "web", "web-b", "standby", nil, nil}.create(ctx)
 		pod{ns, "cart", "cart-a", "active", nil, nil}.create(ctx)
 
-		r := podlease(ctx, "step-down", "changes/web")
+		r := podlease(ctx, "step-down", "--timeout=0s", "changes/web")
 		Expect(r.stdout).To(Equal("asked pod changes/web-a to step down, standbys: 1\n"), r.stderr)
 		first := annotation(ctx, ns, "web-a", "podlease.io/step-down")
-		Expect(podlease(ctx, "step-down", "-n", ns, "web").code).To(BeZero())
+		Expect(podlease(ctx, "step-down", "--timeout=0s", "-n", ns, "web").code).To(BeZero())
 		Expect(annotation(ctx, ns, "web-a", "podlease.io/step-down")).
 			NotTo(Or(BeEmpty(), Equal(first)), "the sidecar ignores an unchanged value")
 

@@ -1,0 +1,199 @@
+// Package handover moves the active role of a lock to a standby, or says why that is not possible.
+// It only sets annotations: the sidecars hold the election as always.
+package handover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/settings"
+)
+
+const (
+	pollInterval = 500 * time.Millisecond
+	// headStart lets the kubelets show the preference to the standbys before the holder steps down.
+	headStart = 3 * time.Second
+	// cleanupTimeout bounds the removal of the preference, which also happens after Ctrl-C.
+	cleanupTimeout = 5 * time.Second
+)
+
+// Cluster reaches the Pods. *cluster.Cluster implements it.
+type Cluster interface {
+	Ask(ctx context.Context, candidates []cluster.Candidate) []cluster.Answer
+	Annotate(ctx context.Context, candidate cluster.Candidate, key, value string) error
+}
+
+// Request describes one hand-over.
+type Request struct {
+	Cluster Cluster
+	// Find lists the present Pods of the lock. It returns an error if there is none.
+	Find func(ctx context.Context) ([]cluster.Candidate, error)
+	// To is the name of the preferred Pod, or empty.
+	To string
+	// Force steps down even if no standby can take over.
+	Force bool
+	// Timeout bounds the wait for a resting standby, and the wait for the new holder. With 0, Run
+	// returns when it has asked the holder.
+	Timeout time.Duration
+	// Printf prints one line for the user.
+	Printf func(format string, args ...any)
+}
+
+// Run hands over among the candidates of one lock. It returns an error if the role has not moved.
+func (r Request) Run(ctx context.Context) error {
+	candidates, err := r.Find(ctx)
+	if err != nil {
+		return err
+	}
+	all, err := r.poll(ctx, r.ask(ctx, candidates), func(all pods) bool {
+		wanted := r.successors(all)
+		return r.Force || len(wanted.that(pod.canTakeOver)) > 0 || len(wanted.that(pod.resting)) == 0
+	})
+	if err != nil {
+		return err
+	}
+	holders := all.that(pod.active)
+	if len(holders) == 1 && len(holders.named(r.To)) == 1 {
+		r.Printf("pod %v is already active", holders)
+		return nil
+	}
+	if err := r.refusal(candidates[0].Lock, all); err != nil {
+		return err
+	}
+	if standbys := all.that(pod.standby); r.To != "" {
+		defer r.endPreference(ctx, standbys)
+		if err := r.prefer(ctx, standbys); err != nil {
+			return err
+		}
+	}
+	for _, p := range holders {
+		if err := r.Cluster.Annotate(ctx, p.Candidate, annotations.StepDown, newValue()); err != nil {
+			return err
+		}
+		r.Printf("asked pod %s to step down, standbys: %d", p.ID(), len(all.that(pod.canTakeOver)))
+	}
+	if r.Timeout == 0 {
+		return nil
+	}
+	return r.await(ctx, all)
+}
+
+// newValue returns a text for an annotation of which each new value counts.
+func newValue() string { return time.Now().UTC().Format(time.RFC3339Nano) }
+
+// successors returns the Pods of which the user wants one to become active.
+func (r Request) successors(all pods) pods {
+	if r.To != "" {
+		return all.named(r.To)
+	}
+	return all.that(pod.standby)
+}
+
+// refusal says why a step-down would only interrupt the holder.
+func (r Request) refusal(lock string, all pods) error {
+	holders, wanted := all.that(pod.active), r.successors(all)
+	switch {
+	case r.To != "" && len(wanted) != 1:
+		return &settings.Error{Flag: "to", Text: fmt.Sprintf("--to %q is not allowed: want one of %v", r.To, all)}
+	case len(holders) == 0:
+		return fmt.Errorf("no Pod is active for lock %q, standbys: %d", lock, len(all.that(pod.canTakeOver)))
+	case r.Force, len(wanted.that(pod.canTakeOver)) > 0, r.To == "" && holders[0].MayShareLock():
+		return nil
+	case r.To != "":
+		return fmt.Errorf("pod %v stays active, because the Pod of --to cannot take over (%s): "+
+			"repair it, or choose another Pod", holders, wanted.reasons())
+	}
+	return fmt.Errorf("pod %v stays active, because no standby can take over (%s): "+
+		"add or repair a standby, or step down anyway with --force", holders, wanted.reasons())
+}
+
+// prefer lets the preferred Pod contend first, and the other standbys last.
+func (r Request) prefer(ctx context.Context, standbys pods) error {
+	for _, p := range standbys {
+		turn := annotations.TurnLast
+		if len(pods{p}.named(r.To)) > 0 {
+			turn = annotations.TurnFirst
+		}
+		if err := r.Cluster.Annotate(ctx, p.Candidate, annotations.Turn, turn+" "+newValue()); err != nil {
+			return err
+		}
+	}
+	return sleep(ctx, headStart)
+}
+
+// endPreference ignores errors, because the sidecars end the preference by themselves.
+func (r Request) endPreference(ctx context.Context, standbys pods) {
+	if r.Timeout == 0 {
+		return // the election has not taken place yet
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	for _, p := range standbys {
+		_ = r.Cluster.Annotate(ctx, p.Candidate, annotations.Turn, "")
+	}
+}
+
+// await waits for the next holder, and reports it.
+func (r Request) await(ctx context.Context, before pods) error {
+	former := before.that(pod.active)
+	all, err := r.poll(ctx, before, func(all pods) bool {
+		result, _ := all.outcomeAfter(former)
+		return result == moved || result == returned
+	})
+	if err != nil {
+		return fmt.Errorf("wait for the next holder: %w", err)
+	}
+	switch result, holder := all.outcomeAfter(former); {
+	case result == notBegun:
+		return fmt.Errorf("pod %v is still active after %v: its sidecar steps down when the kubelet shows it the "+
+			"annotation: check the Pod's node, and that the sidecar has --podinfo-dir", former, r.Timeout)
+	case result == vacant:
+		return fmt.Errorf("no Pod is active after %v (%s): run podlease status", r.Timeout, all.reasons())
+	case result == returned:
+		return fmt.Errorf("the role has returned to pod %v, because no standby acquired the lease in time (%s): "+
+			"check the standbys' logs and priorities", former, all.that(pod.standby).reasons())
+	case len(all.named(holder)) == 0:
+		r.Printf("%s holds the lease, outside the Pods that this command sees", holder)
+	case r.To != "" && len(all.named(holder).named(r.To)) == 0:
+		r.Printf("pod %s is active, not the preferred pod %s", holder, r.To)
+	default:
+		r.Printf("pod %s is active", holder)
+	}
+	return nil
+}
+
+// poll reads the Pods again until done is true or the timeout has passed, and returns the last ones.
+func (r Request) poll(ctx context.Context, all pods, done func(pods) bool) (pods, error) {
+	var failure error // of the last list, which the next one may replace
+	for end := time.Now().Add(r.Timeout); !done(all) && time.Now().Before(end); {
+		if err := sleep(ctx, pollInterval); err != nil {
+			return nil, errors.Join(err, failure)
+		}
+		var candidates []cluster.Candidate
+		if candidates, failure = r.Find(ctx); failure == nil {
+			all = r.ask(ctx, candidates)
+		}
+	}
+	return all, failure
+}
+
+func (r Request) ask(ctx context.Context, candidates []cluster.Candidate) pods {
+	all := make(pods, len(candidates))
+	for i, answer := range r.Cluster.Ask(ctx, candidates) {
+		all[i] = pod{candidates[i], answer}
+	}
+	return all
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,165 @@
+package handover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/annotations"
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/pkg/election"
+)
+
+// world has the holder a, and the standbys b and c.
+type world struct {
+	Request
+	a, b, c *pod
+	// elect runs at each list after the step-down, and meanwhile at each list before it.
+	elect, meanwhile func()
+	patches          []string
+}
+
+func newPod(name string, state election.State) *pod {
+	p := &pod{Candidate: cluster.Candidate{Lock: "shop/web", Sidecar: &corev1.Container{}, Pod: &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Annotations: map[string]string{}},
+		Status:     corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.0.0.1"},
+	}}}
+	p.answer.Identity, p.answer.Holder = p.ID(), "shop/a"
+	become(p, state)
+	return p
+}
+
+func become(p *pod, state election.State) {
+	p.Pod = p.DeepCopy()
+	p.Labels = map[string]string{annotations.Role: annotations.RoleStandby}
+	if state == election.StateActive {
+		p.Labels[annotations.Role], p.Annotations[annotations.ActiveSince] = annotations.RoleActive, newValue()
+	}
+	if p.answer.Err == nil {
+		p.answer.State, p.answer.Reason, p.answer.Term = string(state), string(state), newValue()
+		p.answer.Active = state == election.StateActive
+	}
+}
+
+func (w *world) wins(p *pod) {
+	w.elect = func() { become(w.a, election.StateSteppedDown); become(p, election.StateActive) }
+}
+
+func (w *world) withoutStandbys() {
+	w.b.Status.Phase, w.c.DeletionTimestamp = corev1.PodPending, &metav1.Time{}
+}
+
+func (w *world) withoutAnswers() {
+	none := cluster.Answer{Err: errors.New("forbidden")}
+	w.a.answer, w.b.answer, w.c.answer = none, none, none
+}
+
+func (w *world) candidates() []cluster.Candidate {
+	return []cluster.Candidate{w.a.Candidate, w.b.Candidate, w.c.Candidate}
+}
+
+func (w *world) Ask(context.Context, []cluster.Candidate) []cluster.Answer {
+	return []cluster.Answer{w.a.answer, w.b.answer, w.c.answer}
+}
+
+func (w *world) Annotate(_ context.Context, c cluster.Candidate, key, value string) error {
+	word, _, _ := strings.Cut(value, " ")
+	if key == annotations.StepDown {
+		word, w.meanwhile = "down", w.elect
+	}
+	w.patches = append(w.patches, c.Name+":"+word)
+	return nil
+}
+
+const preferC = "b:last c:first a:down b: c:"
+
+var handOvers = map[string]struct {
+	prepare       func(*world)
+	patches, says string
+}{
+	"a Pending Pod is no standby": {
+		func(w *world) { w.c.Status.Phase = corev1.PodPending }, "a:down", "standbys: 1\npod shop/b is active\n",
+	},
+	"the holder stays without a standby": {
+		(*world).withoutStandbys, "", "error: pod shop/a stays active, because no standby can take over " +
+			"(shop/b: the Pod is Pending; shop/c: the Pod is being deleted)",
+	},
+	"an unhealthy Pod and one without a quorum are no standbys": {
+		func(w *world) { become(w.b, election.StateUnhealthy); w.c.answer.Quorum.Needed = 2 }, "",
+		"(shop/b: unhealthy; shop/c: too few Redis nodes answer its sidecar)",
+	},
+	"a standby that has just stepped down is worth waiting for": {
+		func(w *world) {
+			become(w.b, election.StateSteppedDown)
+			become(w.c, election.StatePaused)
+			w.meanwhile = func() { w.meanwhile = func() { become(w.b, election.StateHeldByOther) } }
+		}, "a:down", "standbys: 1\npod shop/b is active\n",
+	},
+	"--force reports that the role has returned": {
+		func(w *world) { w.withoutStandbys(); w.Force = true; w.wins(w.a) }, "a:down",
+		"error: the role has returned to pod shop/a",
+	},
+	"labels show the new holder": {(*world).withoutAnswers, "a:down", "standbys: 2\npod shop/b is active\n"},
+	"annotations show that the role has returned": {
+		func(w *world) { w.withoutAnswers(); w.wins(w.a) }, "a:down", "error: the role has returned",
+	},
+	"the holder does not react": {
+		func(w *world) { w.elect = func() {} }, "a:down", "error: pod shop/a is still active after 1m0s",
+	},
+	"standbys that still name the former holder prove no hand-over": {
+		func(w *world) { w.elect = func() { become(w.a, election.StateNoQuorum) } }, "a:down",
+		"error: no Pod is active after 1m0s (shop/a: no-quorum;",
+	},
+	"the standby may be in another cluster": {
+		func(w *world) {
+			w.withoutStandbys()
+			w.a.Sidecar.Args = []string{"--cluster-name=west"}
+			w.elect = func() { become(w.a, election.StateSteppedDown); w.a.answer.Holder = "east/shop/a" }
+		}, "a:down", "east/shop/a holds the lease",
+	},
+	"--to wins":  {func(w *world) { w.To = "c"; w.wins(w.c) }, preferC, "pod shop/c is active\n"},
+	"--to loses": {func(w *world) { w.To = "shop/c" }, preferC, "pod shop/b is active, not the preferred pod shop/c\n"},
+	"--to without waiting leaves the preference": {
+		func(w *world) { w.To, w.Timeout = "c", 0 }, "b:last c:first a:down", "standbys: 2\n",
+	},
+	"--to names the holder": {func(w *world) { w.To = "a" }, "", "pod shop/a is already active\n"},
+	"--to names no Pod":     {func(w *world) { w.To = "d" }, "", `--to "d" is not allowed: want one of shop/a, shop/b`},
+	"--to names a paused Pod": {
+		func(w *world) { w.To, w.c.Annotations[annotations.Paused] = "c", "true" }, "", "take over (shop/c: paused)",
+	},
+}
+
+func TestHandOverMovesTheRoleOrSaysWhyNot(t *testing.T) {
+	for name, tc := range handOvers {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &world{
+					a: newPod("a", election.StateActive), b: newPod("b", election.StateHeldByOther),
+					c: newPod("c", election.StateHeldByOther), meanwhile: func() {},
+				}
+				var out strings.Builder
+				w.Request = Request{
+					Cluster: w, Timeout: time.Minute,
+					Find:   func(context.Context) ([]cluster.Candidate, error) { w.meanwhile(); return w.candidates(), nil },
+					Printf: func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) },
+				}
+				w.wins(w.b)
+				tc.prepare(w)
+				if err := w.Run(t.Context()); err != nil {
+					fmt.Fprint(&out, "error: ", err)
+				}
+				if !slices.Equal(w.patches, strings.Fields(tc.patches)) || !strings.Contains(out.String(), tc.says) {
+					t.Errorf("patches %q, output %q: want %q and %q", w.patches, &out, tc.patches, tc.says)
+				}
+			})
+		})
+	}
+}

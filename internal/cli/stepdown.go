@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/handover"
+	"github.com/podlease/podlease/internal/plaintext"
+	"github.com/podlease/podlease/internal/settings"
+)
+
+const stepDownAbout = `Moves the active role to a standby, and prints which Pod has it then. If no standby can take
+over, the command says why, and the active Pod stays active.
+
+You need permission to list and patch Pods. Without permission to get pods/proxy, the command
+cannot see every reason why a standby does not contend.
+
+Exit codes:
+  0  the role has moved, possibly to another Pod than that of --to
+  1  the role has not moved, or another error
+  2  wrong settings`
+
+func (t *tool) stepDownCommand() *cobra.Command {
+	var opt stepDownOptions
+	return t.changeCommand(&cobra.Command{
+		Use: "step-down [flags] NAME", Short: "ask the active Pod of a lock or workload to hand over",
+		Long: stepDownAbout,
+		Example: t.examples(
+			[2]string{"step-down web", "the workload web in the current namespace"},
+			[2]string{"step-down team/web", "the lock team/web"},
+			[2]string{"step-down web --to web-1", "prefer the Pod web-1"},
+		),
+	}, func(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
+		opt.Cluster = k
+		opt.Find = func(ctx context.Context) ([]cluster.Candidate, error) {
+			return findLock(ctx, k, scope, "step-down", name)
+		}
+		opt.Printf = func(format string, args ...any) {
+			fmt.Fprintln(t.Stdout, plaintext.Escape(fmt.Sprintf(format, args...)))
+		}
+		return opt.Run(ctx)
+	}, &opt)
+}
+
+type stepDownOptions struct{ handover.Request }
+
+func (o *stepDownOptions) addFlags(f *settings.Flags) {
+	f.String(&o.To, "", settings.Flag{
+		Name: "to", Usage: "the standby that contends first; another one takes over if it fails",
+		Default: "the standbys' priorities decide", Allowed: "the name of a Pod of the lock",
+	})
+	f.Bool(&o.Force, false, settings.Flag{Name: "force", Usage: "step down even if no standby can take over"})
+	f.Duration(&o.Timeout, 2*time.Minute, settings.Flag{
+		Name: "timeout", Usage: "how long to wait for the next holder; 0s does not wait",
+		Allowed: "a duration of at least 0s, such as 30s",
+	})
+}
+
+func (o *stepDownOptions) check(f *settings.Flags) error {
+	if o.Timeout < 0 {
+		return f.Reject("timeout", o.Timeout.String(), f.Allowed("timeout"))
+	}
+	return nil
+}
