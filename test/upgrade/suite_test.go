@@ -56,6 +56,7 @@ var _ = Describe("The working tree", func() {
 				}, SpecTimeout(timeout))
 			}
 			specsOfOneLock(old, now)
+			specsOfCommands(old, now)
 		})
 	}
 })

@@ -1,0 +1,48 @@
+package upgrade_test
+
+import (
+	"context"
+	"os/exec"
+	"slices"
+	"time"
+
+	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/child"
+	"github.com/podlease/podlease/internal/testkit/exectest"
+	"github.com/podlease/podlease/internal/testkit/redistest"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+// specsOfCommands run an old podlease exec beside a new sidecar, and the reverse.
+func specsOfCommands(old, now *version) {
+	It("hands a command over between Pods that mix both versions", func(ctx SpecContext) {
+		nodes, journal := redistest.Cluster(GinkgoTB(), 1), exectest.NewJournal(GinkgoTB())
+		first := mixedPod(ctx, "old-exec", now, old, nodes, journal)
+		Eventually(ctx, journal.Terms).WithTimeout(behaviour.Timeout).Should(HaveLen(1))
+		second := mixedPod(ctx, "new-exec", old, now, nodes, journal)
+		// An old podlease exec sends no heartbeats, but it is not frozen.
+		Consistently(ctx, journal.Terms).WithTimeout(4 * time.Second).Should(HaveLen(1))
+		for i, holder := range []*sidecartest.Sidecar{first, second} {
+			must(first.Post(ctx, "/v1/resume"))
+			must(holder.Post(ctx, "/v1/pause"))
+			Eventually(ctx, journal.Terms).WithTimeout(behaviour.Timeout).Should(HaveLen(i + 2))
+		}
+		Consistently(ctx, journal.Check).WithTimeout(200 * time.Millisecond).Should(Succeed())
+	}, SpecTimeout(timeout))
+}
+
+func mixedPod(
+	ctx context.Context, name string, ofSidecar, ofExec *version, nodes []*redistest.Server, journal exectest.Journal,
+) *sidecartest.Sidecar {
+	sidecar := ofSidecar.program(ctx, "podlease-sidecar").Start(GinkgoTB(), sidecartest.Options{
+		Name: name, Lock: "orders", Redis: redistest.URLs(nodes),
+	})
+	args := slices.Concat([]string{"exec"}, following(sidecar), []string{
+		"--", "/bin/sh", "-c", `while echo $PODLEASE_FENCING_TOKEN >>"$0"; do sleep 0.02; done`, string(journal),
+	})
+	DeferCleanup(must(child.Start(exec.CommandContext(ctx, string(ofExec.program(ctx, "podlease")), args...))).Kill)
+	return sidecar
+}
