@@ -42,7 +42,7 @@ func startupSeconds(c *corev1.Container) int32 {
 	if s := c.StartupProbe; s != nil {
 		seconds += int64(s.InitialDelaySeconds) + int64(cmp.Or(s.PeriodSeconds, 10))*int64(cmp.Or(s.FailureThreshold, 3))
 	}
-	return int32(min(seconds, 24*60*60)) //nolint:gosec // podlease exec probe accepts at most a day
+	return int32(min(seconds, 24*60*60)) // podlease exec probe accepts at most a day
 }
 
 // targetOf returns what a probe checks, on loopback. The address is empty if the probe runs a

@@ -23,10 +23,11 @@ const (
 
 // rules describe the app and its probe.
 type rules struct {
-	command bool          // the app runs only while the candidate is active
-	probed  bool          // the sidecar runs the probe itself
-	lag     time.Duration // how long a failing app may still count as ready
-	startup time.Duration // how long the app may need to start
+	command  bool          // the app runs only while the candidate is active
+	required bool          // the candidate ends its term by itself if the app fails the probe
+	probed   bool          // the sidecar runs the probe itself
+	lag      time.Duration // how long a failing app may still count as ready
+	startup  time.Duration // how long the app may need to start
 }
 
 // offerState says whether another candidate offers to take over. The larger of two states
@@ -46,6 +47,7 @@ type facts struct {
 	otherHolder bool
 	retired     bool // the app shuts down: it may fail its probe and still act
 	ready       bool
+	blocked     bool // a required probe has called the app unhealthy since the last step
 	failing     bool // the last check failed, even if the app still counts as ready
 	others      offerState
 }
@@ -57,6 +59,7 @@ type decision struct {
 	ask      bool // find out whether another candidate offers
 	yield    bool // contend after all candidates that do not yield
 	handOver bool // step down now
+	tolerate bool // a required probe only ranks, because the role would circle
 }
 
 // machine decides for one candidate. It is a plain value without a goroutine or a clock.
@@ -66,8 +69,10 @@ type machine struct {
 	since time.Duration // the last change of the term or of the readiness
 
 	started     bool          // the app has been ready in this term, or does not start with the term
+	worked      bool          // the app has been ready in this term for longer than the lag
 	handOvers   int           // since the app last worked as the holder
 	handingOver bool          // no candidate has acquired the lease since the last hand-over
+	retreating  bool          // the same, since a required probe ended the last term
 	relieved    bool          // another candidate has held the lease since the last term
 	staleUntil  time.Duration // until then, "ready" may stem from the last term
 	keepUntil   time.Duration // see catchUp
@@ -77,8 +82,11 @@ func (m *machine) step(now time.Duration, f facts) (d decision) {
 	m.record(now, f)
 	switch {
 	case f.term != "":
-		d.ask = !f.ready && !f.retired && now >= m.since+m.wait()
+		d.tolerate = m.required && m.handOvers > 0
+		d.ask = !f.ready && !f.retired && (!f.blocked || d.tolerate) && now >= m.since+m.wait()
 		d.handOver = d.ask && f.others == offered && now >= m.keepUntil && !m.handingOver
+	case m.retreating: // the app may pass again as a standby, but another Pod should get the role
+		d.ask, d.yield = true, f.others != noOffer
 	case f.contends:
 		available := f.ready && !f.failing && !m.handingOver && now >= m.staleUntil
 		// A standby's command does not run, so only its last term shows whether it works.
@@ -110,7 +118,7 @@ func (m *machine) record(now time.Duration, f facts) {
 		m.recordTerm(now, f)
 	}
 	if f.otherHolder {
-		m.handingOver, m.relieved = false, true
+		m.handingOver, m.retreating, m.relieved = false, false, true
 	}
 	if f.others == noOffer {
 		m.keepUntil = now + catchUp
@@ -120,7 +128,7 @@ func (m *machine) record(now time.Duration, f facts) {
 		m.staleUntil = 0
 	case f.term == "":
 	case now >= m.since+m.lag:
-		m.started, m.handOvers = true, 0
+		m.started, m.worked, m.handOvers = true, true, 0
 	case m.probed:
 		m.started = true
 	}
@@ -129,8 +137,12 @@ func (m *machine) record(now time.Duration, f facts) {
 
 // recordTerm records the start or the end of a term.
 func (m *machine) recordTerm(now time.Duration, f facts) {
+	m.retreating = f.term == "" && (f.blocked || m.last.blocked)
 	if f.term == "" {
-		if !m.command { // some apps are ready only while they lead
+		if m.retreating && !m.worked && !m.handingOver {
+			m.handOvers = min(m.handOvers+1, maxDoublings)
+		}
+		if !m.command && !m.retreating { // some apps are ready only while they lead
 			m.staleUntil = now + m.lag
 		}
 		return
@@ -138,5 +150,8 @@ func (m *machine) recordTerm(now time.Duration, f facts) {
 	if !m.command && !f.ready && m.relieved {
 		m.handOvers = 0 // the role is not what makes this app unready, so a ready standby can help
 	}
-	m.started, m.handingOver, m.relieved = !m.command, false, false
+	if m.required && !m.relieved && !m.handingOver {
+		m.handOvers = 0 // the role has not moved
+	}
+	m.started, m.worked, m.handingOver, m.relieved = !m.command, false, false, false
 }

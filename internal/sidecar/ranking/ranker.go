@@ -34,6 +34,8 @@ type Config struct {
 	Probe probe.Spec
 	// Check runs the probe once. If it is nil, only the kubelet's verdict counts.
 	Check func(context.Context) error
+	// Required replaces Check if the probe is also the candidate's Workload. The caller runs it.
+	Required *workload.Health
 	// Command says that the app runs only while the candidate is active.
 	Command bool
 
@@ -55,6 +57,7 @@ type Ranker struct {
 	appStart  time.Time
 	health    *workload.Health // nil while nothing checks the app
 	stopCheck func()
+	verdicts  int // of the required probe, at the last step
 	yields    bool
 	readyTerm string
 }
@@ -65,7 +68,7 @@ func New(cfg Config) *Ranker {
 		cfg: cfg, start: time.Now(), stopCheck: func() {},
 		offers: newOffers(cfg.Locker, cfg.Lock+offerSuffix), fallbacks: newOffers(cfg.Locker, cfg.Lock+fallbackSuffix),
 		machine: machine{rules: rules{
-			command: cfg.Command, probed: cfg.Check != nil,
+			command: cfg.Command, probed: cfg.Check != nil, required: cfg.Required != nil,
 			lag: cfg.Probe.Lag() + verdictDelay, startup: cfg.Probe.Startup(),
 		}},
 	}
@@ -109,7 +112,7 @@ func (r *Ranker) step(ctx context.Context) {
 	}
 	why := r.whyUnready()
 	f.ready, f.failing = why == "", r.health != nil && r.health.Failing()
-	d := r.machine.step(now, f)
+	d := r.decide(now, f)
 	r.offers.offer(now, d.offer)
 	r.offers.ask(now, d.ask)
 	r.fallbacks.offer(now, d.fallback)
@@ -126,10 +129,24 @@ func (r *Ranker) step(ctx context.Context) {
 	r.reportCommand(f.term)
 }
 
+// decide steps the machine. It also connects the machine with a required probe.
+func (r *Ranker) decide(now time.Duration, f facts) decision {
+	if r.cfg.Required == nil {
+		return r.machine.step(now, f)
+	}
+	healthy, _ := r.cfg.Required.Healthy()
+	// The app may have recovered already, because it no longer leads.
+	verdicts := r.cfg.Required.Verdicts()
+	f.blocked, r.verdicts = !healthy || verdicts != r.verdicts, verdicts
+	d := r.machine.step(now, f)
+	r.cfg.Required.Tolerate(d.tolerate)
+	return d
+}
+
 // watchApp forgets the earlier checks. If the app runs, it begins new ones.
 func (r *Ranker) watchApp(ctx context.Context, runs bool) {
 	r.stopCheck()
-	r.health, r.appStart = nil, time.Time{}
+	r.health, r.appStart = r.cfg.Required, time.Time{}
 	if !runs {
 		return
 	}
@@ -157,7 +174,7 @@ func (r *Ranker) whyUnready() string {
 	if r.health == nil {
 		return ""
 	}
-	_, why := r.health.Obstacle()
+	_, why := r.health.Healthy()
 	return why
 }
 

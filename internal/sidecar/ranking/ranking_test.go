@@ -3,6 +3,7 @@ package ranking_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"sync"
@@ -13,13 +14,14 @@ import (
 
 	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/sidecar/ranking"
+	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redlocktest"
 )
 
 // mode says when the app runs, and what runs its probe.
-type mode struct{ command, kubelet bool }
+type mode struct{ command, kubelet, required bool }
 
 // takeOver is the earliest verdict of a kubelet with a period of 2 s, and 5 s after it.
 const takeOver = (4 + 5) * time.Second
@@ -58,15 +60,16 @@ func (p *pod) check(context.Context) error {
 }
 
 var (
-	beside    = []mode{{false, false}, {false, true}}
-	underExec = []mode{{true, false}, {true, true}}
-	everyMode = slices.Concat(beside, underExec)
+	beside    = []mode{{}, {kubelet: true}}
+	underExec = []mode{{command: true}, {command: true, kubelet: true}}
+	required  = []mode{{required: true}}
+	ranked    = slices.Concat(beside, underExec)
 )
 
 func inModes(t *testing.T, modes []mode, test func(*world)) {
 	t.Helper()
 	for _, m := range modes {
-		t.Run("command="+strconv.FormatBool(m.command)+",kubelet="+strconv.FormatBool(m.kubelet), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%+v", m), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &world{mode: m, t: t}
 				for i := range 3 {
@@ -98,13 +101,16 @@ func (w *world) start(a app) *pod {
 		Clock: func() time.Duration { return time.Since(time.Unix(0, 0)) },
 	})
 	w.must(err)
-	p.Candidate, err = election.New(locker, election.Config{Lock: cfg.Lock, OnEvent: func(e election.Event) {
-		if e.Kind == election.LeaderElected {
-			w.terms.Add(1)
-		}
-	}})
+	candidate := election.Config{Lock: cfg.Lock, OnEvent: w.countTerm}
+	if w.required {
+		cfg.Required = workload.NewHealth(workload.HealthConfig{Check: p.check}.WithProbe(cfg.Probe))
+		candidate.Workload = cfg.Required
+	}
+	p.Candidate, err = election.New(locker, candidate)
 	w.must(err)
-	if cfg.Candidate, cfg.Locker = p.Candidate, locker; !w.kubelet {
+	if cfg.Candidate, cfg.Locker = p.Candidate, locker; w.required {
+		w.running.Go(func() { cfg.Required.Run(ctx) })
+	} else if !w.kubelet {
 		cfg.Check = p.check
 	}
 	ranker := ranking.New(cfg)
@@ -119,6 +125,12 @@ func (w *world) start(a app) *pod {
 	w.pods = append(w.pods, p)
 	time.Sleep(15 * time.Second)
 	return p
+}
+
+func (w *world) countTerm(e election.Event) {
+	if e.Kind == election.LeaderElected {
+		w.terms.Add(1)
+	}
 }
 
 // runKubelet probes every 2 s. Under podlease exec, the probe of a standby passes.
@@ -151,7 +163,7 @@ func (w *world) expect(after time.Duration, p *pod, terms int32) {
 }
 
 func TestAReadyStandbyTakesOverEachTime(t *testing.T) {
-	inModes(t, everyMode, func(w *world) {
+	inModes(t, slices.Concat(ranked, required), func(w *world) {
 		a, b := w.start(healthy), w.start(healthy)
 		for term := range int32(4) {
 			a.set(sick)
@@ -164,7 +176,7 @@ func TestAReadyStandbyTakesOverEachTime(t *testing.T) {
 }
 
 func TestAReadyStandbyTakesOverWithoutOneNode(t *testing.T) {
-	inModes(t, everyMode, func(w *world) {
+	inModes(t, ranked, func(w *world) {
 		a, b := w.start(healthy), w.start(healthy)
 		a.nodes[0].Cut(true)
 		a.set(sick)
@@ -173,7 +185,7 @@ func TestAReadyStandbyTakesOverWithoutOneNode(t *testing.T) {
 }
 
 func TestAnUnreadyHolderKeepsItsTermWithoutASuccessor(t *testing.T) {
-	inModes(t, everyMode, func(w *world) {
+	inModes(t, ranked, func(w *world) {
 		a, paused, cutOff := w.start(healthy), w.start(healthy), w.start(healthy)
 		w.must(paused.Pause())
 		for _, n := range cutOff.nodes {
@@ -188,7 +200,7 @@ func TestAnUnreadyHolderKeepsItsTermWithoutASuccessor(t *testing.T) {
 }
 
 func TestARetiredHolderKeepsItsTerm(t *testing.T) {
-	inModes(t, everyMode, func(w *world) {
+	inModes(t, ranked, func(w *world) {
 		a, _ := w.start(healthy), w.start(healthy)
 		w.must(a.Retire())
 		a.set(sick)
@@ -211,7 +223,7 @@ func TestAnUnreadyStandbyLosesEvenAgainstTheLowestPriority(t *testing.T) {
 }
 
 func TestAnAppThatIsReadyOnlyWhileItLeads(t *testing.T) {
-	inModes(t, everyMode, func(w *world) {
+	inModes(t, ranked, func(w *world) {
 		leads := func(l election.Leadership) bool { return l.Active() && time.Since(l.Since) > 20*time.Second }
 		a, b := w.start(leads), w.start(leads)
 		w.expect(time.Minute, a, 1)
@@ -224,7 +236,7 @@ func TestAnAppThatIsReadyOnlyWhileItLeads(t *testing.T) {
 func TestTheRoleDoesNotCircleInAnOutage(t *testing.T) {
 	// The second app needs its database only while it leads.
 	for most, a := range map[int32]app{2: sick, 4: func(l election.Leadership) bool { return !l.Active() }} {
-		inModes(t, everyMode, func(w *world) {
+		inModes(t, ranked, func(w *world) {
 			for _, p := range []*pod{w.start(healthy), w.start(healthy), w.start(healthy)} {
 				p.set(a)
 			}
@@ -286,6 +298,35 @@ func TestEveryStandbyNamesTheHolderAllTheTime(t *testing.T) {
 					w.t.Fatalf("Pod %d names the holder %q, want Pod 0", i, holder)
 				}
 			}
+		}
+	})
+}
+
+func TestTheRoleDoesNotCircleWithARequiredProbe(t *testing.T) {
+	inModes(t, required, func(w *world) {
+		a, b := w.start(healthy), w.start(healthy)
+		for _, p := range w.pods {
+			p.set(func(l election.Leadership) bool { return !l.Active() })
+		}
+		w.expect(5*time.Minute, b, 4)
+		a.set(healthy)
+		b.set(healthy)
+		w.expect(15*time.Second, b, 4)
+		b.set(sick)
+		w.expect(takeOver, a, 5)
+	})
+}
+
+func TestARequiredProbeEndsEachTermOfASinglePod(t *testing.T) {
+	inModes(t, required, func(w *world) {
+		a := w.start(healthy)
+		for term := range int32(4) {
+			a.set(sick)
+			if time.Sleep(takeOver); a.Leadership().Active() {
+				w.t.Fatalf("term %d continues although the app fails a required probe", term+1)
+			}
+			a.set(healthy)
+			w.expect(2*time.Second, a, term+2)
 		}
 	})
 }

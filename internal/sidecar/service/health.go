@@ -28,7 +28,7 @@ func (s *sidecar) newRanker() *ranking.Ranker {
 	}
 	cfg := ranking.Config{
 		Candidate: s.candidate, Lock: s.opt.Lease.Lock, Locker: s.locker,
-		Probe: *s.opt.AppProbe, Command: s.opt.RequireCommand, OnReady: s.kubernetes.setReadyTerm,
+		Probe: *s.opt.AppProbe, Required: s.app, Command: s.opt.RequireCommand, OnReady: s.kubernetes.setReadyTerm,
 		OnEvent: func(e election.Event) {
 			s.log.Info("event", "lock", s.opt.Lease.Lock, "kind", string(e.Kind), "token", e.FencingToken, "message", e.Message)
 			s.event(e)

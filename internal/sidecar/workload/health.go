@@ -55,6 +55,8 @@ type Health struct {
 	since  time.Time // all checks since then had the same result
 	// refusedAt is when the last check began, if the app's port refused the connection; else zero.
 	refusedAt time.Time
+	tolerated bool
+	verdicts  int
 }
 
 var _ election.Workload = (*Health)(nil)
@@ -74,6 +76,13 @@ func (h *Health) Failing() bool {
 	return h.failed > 0
 }
 
+// Verdicts counts the failed checks after which the app was unhealthy.
+func (h *Health) Verdicts() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.verdicts
+}
+
 // Hurry brings the next check forward.
 func (h *Health) Hurry() {
 	select {
@@ -89,12 +98,21 @@ func (h *Health) Healthy() (healthy bool, why string) {
 	return h.reason == "", h.reason
 }
 
+// Tolerate sets whether an unhealthy app may act all the same, as long as it listens.
+func (h *Health) Tolerate(tolerated bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.tolerated = tolerated
+}
+
 // Obstacle implements election.Workload.
 func (h *Health) Obstacle() (state election.State, why string) {
-	if healthy, why := h.Healthy(); !healthy {
-		return election.StateUnhealthy, "app unhealthy: " + why
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.reason == "" || h.tolerated && h.refusedAt.IsZero() {
+		return "", ""
 	}
-	return "", ""
+	return election.StateUnhealthy, "app unhealthy: " + h.reason
 }
 
 // Stopped reports whether the last check began after that time and found that no program listens at
@@ -172,6 +190,7 @@ func (h *Health) record(began time.Time, err error) {
 	h.failed++
 	if h.reason != "" || h.failed >= h.cfg.Failures && lasted >= h.cfg.FailFor {
 		h.reason = summary(err)
+		h.verdicts++
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/probe"
 	"github.com/podlease/podlease/internal/sidecar/workload"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 // run checks an app until the test ends. The default interval is 20 ms.
@@ -250,5 +251,20 @@ func scripted(results string) func(context.Context) error {
 			}
 		}
 		return ctx.Err()
+	}
+}
+
+func TestAnAppThatHasStoppedIsNotTolerated(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	h := run(t, workload.HealthConfig{Check: check(t, server.URL)})
+	h.Tolerate(true)
+	eventually(t, "a failed check", h.Failing)
+	if state, why := h.Obstacle(); state != "" {
+		t.Errorf("obstacle %q, want none while the app listens", why)
+	}
+	server.Close()
+	eventually(t, "stopped", func() bool { return stopped(h) })
+	if state, _ := h.Obstacle(); state != election.StateUnhealthy {
+		t.Errorf("state %q, want unhealthy", state)
 	}
 }
