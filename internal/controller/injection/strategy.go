@@ -3,7 +3,6 @@ package injection
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -18,8 +17,6 @@ import (
 // Parallel StatefulSet by default (KEP-961). Earlier ones replace a Pod only while all Pods with a
 // higher ordinal are Ready.
 const parallelUpdatesMinor = 37
-
-const trialSeconds = int32(timing.Trial / time.Second)
 
 // gated reports whether the workload has standbys that are not Ready.
 func (w Workload) gated() bool {
@@ -82,6 +79,18 @@ func (w Workload) updatedByHand() bool {
 	return w.statefulSet != nil && w.statefulSet.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 }
 
+// trialSeconds returns how long the controller tries a healthy command. If only the kubelet runs the
+// readiness probe, the trial waits for its verdict.
+func (w Workload) trialSeconds() int32 {
+	trial := timing.Trial
+	if app, _ := appOf(w.pod()); app != nil && app.ReadinessProbe != nil {
+		if r := ReadinessOf(app); r.URL == "" || w.Template.Annotations[annotations.AppHealth] == annotations.Off {
+			trial = max(trial, r.Lag()+timing.StatusDelay)
+		}
+	}
+	return int32(trial.Seconds())
+}
+
 // trialGap finds rollouts in which the Pod on trial is active but not Ready. The controller keeps it
 // unready if Kubernetes would otherwise delete the last Pod of the old revision.
 func (w Workload) trialGap(c Cluster) []Finding {
@@ -92,6 +101,7 @@ func (w Workload) trialGap(c Cluster) []Finding {
 	case w.statefulSet != nil && !w.updatedByHand():
 		oldPods, minReady = w.replicas-1, w.statefulSet.MinReadySeconds
 	}
+	trialSeconds := w.trialSeconds()
 	publishes := func(s *corev1.Service) bool {
 		return w.selectedBy(s, c) && s.Spec.PublishNotReadyAddresses && s.Spec.Selector[c.roleLabel()] != ""
 	}

@@ -9,15 +9,12 @@ import (
 
 	"github.com/podlease/podlease/internal/annotations"
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/timing"
 )
 
-const (
-	// startedAfter is how long a command must run before it counts as started, unless the sidecar
-	// reports its readiness. A command that fails at the start ends earlier.
-	startedAfter = time.Second
-	// statusDelay is the time that the kubelet gets to publish the result of a probe.
-	statusDelay = 2 * time.Second
-)
+// startedAfter is how long a command must run before it counts as started, unless the sidecar reports
+// its readiness. A command that fails at the start ends earlier.
+const startedAfter = time.Second
 
 // probeTimes has the times that follow from a container's probes. They count from the start of the
 // command, and are zero without a readiness probe.
@@ -34,7 +31,7 @@ func probeTimesOf(c *corev1.Container) probeTimes {
 		return probeTimes{}
 	}
 	r := injection.ReadinessOf(c)
-	verdict := r.Lag() + statusDelay
+	verdict := r.Lag() + timing.StatusDelay
 	return probeTimes{verdictAfter: verdict, startLimit: worksAfter + verdict + r.Startup() + r.PassFor()}
 }
 
