@@ -20,7 +20,8 @@ import (
 // activeSidecar starts a sidecar with a lock of its own.
 func (v *version) activeSidecar(ctx context.Context, nodes []*redistest.Server) *sidecartest.Sidecar {
 	sidecar := v.program(ctx, "podlease-sidecar").Start(GinkgoTB(), sidecartest.Options{
-		Name: "holder", Lock: rand.Text(), Redis: redistest.URLs(nodes), Args: []string{"--ttl=30s"},
+		Name: "holder", Lock: rand.Text(), Redis: redistest.URLs(nodes),
+		Args: []string{"--ttl=30s", "--log-level=error"}, // the logs of dozens would hide the failure
 	})
 	behaviour.ExpectActive(ctx, sidecar)
 	return sidecar

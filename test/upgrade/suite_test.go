@@ -126,7 +126,11 @@ func (v *version) read(ctx context.Context, file string) []byte {
 
 func (v *version) program(ctx context.Context, name string) sidecartest.Program {
 	if v.built == "" {
-		v.built = must(v.tree(ctx).Build(ctx))
+		dir, err := v.tree(ctx).Build(ctx)
+		if err != nil {
+			AbortSuite(err.Error()) // each further spec would repeat the build
+		}
+		v.built = dir
 	}
 	return sidecartest.Program(filepath.Join(v.built, name))
 }
