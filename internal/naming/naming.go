@@ -7,6 +7,9 @@ import "os"
 // exclude each other.
 const KeyPrefix = "podlease:"
 
+// NoIdentity is shown for a holder whose identity is empty.
+const NoIdentity = "a candidate without an identity"
+
 // The values of the flag and the annotation idle-counters.
 const (
 	KeepCounters   = "keep"

@@ -91,12 +91,13 @@ type Locker struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 
-	mu       sync.Mutex // guards everything below, and all contenders
-	servers  servers
-	outboxes []outbox // by node
-	open     int      // requests and subscriptions that Close waits for
-	idle     sync.Cond
-	queues   map[string]*queue // by lock
+	mu        sync.Mutex // guards everything below, and all contenders
+	servers   servers
+	outboxes  []outbox // by node
+	open      int      // requests and subscriptions that Close waits for
+	idle      sync.Cond
+	queues    map[string]*queue // by lock
+	admission admission
 }
 
 // New returns a Locker for a list of nodes. The quorum is a majority of this list, even if nodes
@@ -118,7 +119,7 @@ func New(nodes []Node, opt Options) (*Locker, error) {
 	}
 	l := &Locker{
 		nodes: slices.Clone(nodes), opt: opt, servers: newServers(names, opt), outboxes: make([]outbox, len(nodes)),
-		queues: map[string]*queue{},
+		queues: map[string]*queue{}, admission: admission{admitted: map[*queue]struct{}{}},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.idle.L = &l.mu

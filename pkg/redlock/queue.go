@@ -22,11 +22,12 @@ type queue struct {
 	waiting list.List  // of *Contender
 	current *Contender // nil between turns
 	paused  bool
+	backlog *list.Element // its place while it waits for admission
 
 	streak   time.Duration // when the first lease of the streak began, or never
 	standbys bool          // standbys received the last notice
 	pauses   int64
-	turns    uint64
+	resumes  uint64
 	obstacle View // the last known reason why the callers wait
 }
 
@@ -51,18 +52,16 @@ func (l *Locker) enqueue(c *Contender, left <-chan struct{}) {
 		q = &queue{locker: l, lock: c.machine.lock, streak: never}
 		l.queues[q.lock] = q
 	}
-	c.turn = turn{queue: q, left: left}
-	if q.current == nil && !q.paused {
-		q.begin(c)
-		return
+	c.turn = turn{queue: q, left: left, place: q.waiting.PushBack(c)}
+	if q.current == nil && !q.paused && q.backlog == nil {
+		q.resume()
 	}
-	c.turn.place = q.waiting.PushBack(c)
 }
 
 // begin starts a caller's turn. Its requests wait in the outboxes.
 func (q *queue) begin(c *Contender) {
 	q.current, c.turn.place = c, nil
-	q.turns++
+	q.locker.admission.admitted[q] = struct{}{}
 	c.advance(q.locker.opt.Clock(), event{kind: eventContend})
 	c.setTimer()
 }
@@ -84,7 +83,7 @@ func (q *queue) next() *Contender {
 func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 	var heir *Contender
 	if c == q.current && e.kind == eventRelease {
-		if c.turn.announced = e.lease; now-q.streak < streakLimit {
+		if c.turn.announced = e.lease; q.inStreak(now) && !q.locker.admission.full() {
 			heir = q.next()
 		}
 		q.standbys = false
@@ -104,10 +103,21 @@ func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 		heir.turn.owesNotice = heir.machine.token
 	case c == q.current:
 		q.standbys = q.standbys || e.reply.Standbys > 0
+		if !c.machine.needsAdmission(now) {
+			q.locker.admission.leave(q)
+		}
 		q.follow(now)
 	case c.turn.place != nil && e.kind == eventLeave:
-		q.waiting.Remove(c.turn.place)
+		if q.waiting.Remove(c.turn.place); q.waiting.Len() == 0 && q.backlog != nil {
+			q.resume()
+		}
 	}
+}
+
+// inStreak reports whether the streak may go on. A change of process costs several round trips, so
+// a streak lasts longer on a slow network.
+func (q *queue) inStreak(now time.Duration) bool {
+	return now-q.streak < max(streakLimit, 16*q.locker.servers.roundTrip())
 }
 
 // follow reacts to the state of the current turn.
@@ -125,7 +135,7 @@ func (q *queue) follow(now time.Duration) {
 	case !q.standbys:
 		q.streak = never
 		q.resume()
-	case now-q.streak < streakLimit:
+	case q.inStreak(now):
 		q.resume()
 	default:
 		q.pause()
@@ -151,6 +161,16 @@ func (q *queue) pause() {
 func (q *queue) resume() {
 	keep := q.standbys && (q.current != nil || q.paused)
 	q.current, q.paused = nil, false
+	q.resumes++
+	a := &q.locker.admission
+	if q.backlog != nil {
+		a.backlog.Remove(q.backlog)
+		q.backlog = nil
+	}
+	if a.full() && q.waiting.Len() > 0 {
+		q.backlog = a.backlog.PushBack(q)
+		return
+	}
 	switch c := q.next(); {
 	case c != nil:
 		q.begin(c)
@@ -161,12 +181,12 @@ func (q *queue) resume() {
 	}
 }
 
-// later calls resume after a time, unless a turn begins before.
+// later calls resume after a time, unless the queue resumes before.
 func (q *queue) later(wait time.Duration) {
-	l, turns := q.locker, q.turns
+	l, resumes := q.locker, q.resumes
 	time.AfterFunc(wait, func() {
 		l.mu.Lock()
-		if q.turns == turns {
+		if q.resumes == resumes {
 			q.resume()
 		}
 		l.mu.Unlock()
@@ -176,6 +196,9 @@ func (q *queue) later(wait time.Duration) {
 
 // view says why the callers wait. A turn knows that only after its first attempt has failed.
 func (q *queue) view(now time.Duration) View {
+	if q.backlog != nil {
+		return q.locker.admission.view(now)
+	}
 	c := q.current
 	if c != nil && (c.machine.listening || q.obstacle == View{}) {
 		q.obstacle = c.machine.view(now)

@@ -209,3 +209,16 @@ func TestReleasesDoNotPileUpForANodeThatIsDown(t *testing.T) {
 		}
 	})
 }
+
+// An attempt withdraws without a notice. With one node down, its key on one more node seems to
+// block the lock.
+func TestAWithdrawnAttemptIsNoticedWhileANodeIsDown(t *testing.T) {
+	bubble(t, 3, func(w *world) {
+		w.servers[0].Fail(func(redlock.Request) error { return redlock.ErrNotSent })
+		for _, s := range w.servers[1:] {
+			s.Set("podlease:orders", "an attempt", ttl)
+			time.AfterFunc(50*time.Millisecond, func() { s.Delete("podlease:orders") })
+		}
+		w.wantLease(w.acquiring(w.t.Context(), w.client("a")), time.Second)
+	})
+}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/naming"
+
 	"github.com/podlease/podlease/internal/plaintext"
 )
 
@@ -73,7 +75,7 @@ func ParseToken(value string) (TokenInfo, bool) {
 // ownerName names, for people, the owner of a key with this value.
 func ownerName(value string) string {
 	if info, ok := ParseToken(value); ok {
-		return plaintext.Escape(cmp.Or(info.Identity, "a candidate without an identity"))
+		return plaintext.Escape(cmp.Or(info.Identity, naming.NoIdentity))
 	}
 	return "another Redlock client"
 }

@@ -122,7 +122,7 @@ func (m *machine) freeAt() time.Duration {
 // often if the last request failed, or if the settings of the key's owner conflict with this
 // candidate's.
 //
-// A new token at a quorum may belong to an attempt that withdraws without a notice. So the machine
+// A new token that blocks the lock may belong to an attempt that withdraws without a notice. So it
 // probes one of these nodes again after one node timeout, and when such an attempt must have ended.
 // If the token is gone there, it probes the next one (rule 15).
 func (m *machine) probeNodeAt(p *peer) time.Duration {
@@ -136,7 +136,7 @@ func (m *machine) probeNodeAt(p *peer) time.Duration {
 		return p.heardAt + max(opt.RenewInterval, 100*time.Millisecond)
 	case !p.seen:
 		return 0
-	case p.heardAt >= ended, p.owner == "", m.showing(p.owner) < Quorum(len(m.peers)), p != m.witness(p.owner):
+	case p.heardAt >= ended, p.owner == "", !m.blocks(p.owner), p != m.witness(p.owner):
 		// Usually an attempt asks the node first, when the key would expire without renewals. An expected
 		// owner has not reached the node before soon.
 		return max(p.heardAt+opt.TTL+opt.TTL/20, soon)
@@ -154,6 +154,11 @@ func (m *machine) refreshAt(p *peer) time.Duration {
 		return never
 	}
 	return p.expires - timeout
+}
+
+// blocks reports whether a token leaves fewer than a quorum of the nodes that answer.
+func (m *machine) blocks(owner string) bool {
+	return m.count(func(p *peer) bool { return p.owner != owner && p.err == nil }) < Quorum(len(m.peers))
 }
 
 // witness returns the last node in the order of the lock that has this token and answers. An

@@ -1,12 +1,14 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/podlease/podlease/internal/naming"
 	"github.com/podlease/podlease/internal/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
@@ -87,7 +89,7 @@ func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys) Vote {
 
 func ownerName(owner string) string {
 	if info, ok := redlock.ParseToken(owner); ok {
-		return plaintext.Escape(info.Identity)
+		return plaintext.Escape(cmp.Or(info.Identity, naming.NoIdentity))
 	}
 	return "another Redlock client"
 }

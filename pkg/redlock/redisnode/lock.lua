@@ -28,19 +28,21 @@ if op == 'release' then
   if owner ~= token then return {7, now, 0, '', 0, identity} end
   local deleted = redis.pcall('DEL', lock)
   if type(deleted) == 'table' then return {0, lock, deleted.err} end
+  if ARGV[8] == '' then return {6, now, 0, '', 0, identity} end
   -- Keys.NoticeChannel explains the channels. No standby listens on channel 8, so it
   -- counts the clients that listen on every channel. The release counts even if the
-  -- user may not publish the notice.
-  local before, others, forbidden = 0, 0, ''
-  for i = ARGV[8] ~= '' and 8 or -1, 0, -1 do
-    local channel, notice = ARGV[7], ARGV[8]
-    if i > 0 then channel = channel .. ':' .. i end
-    if before > 0 then notice = notice .. ' ' .. before end
-    local receivers = redis.pcall('PUBLISH', channel, notice)
-    if type(receivers) == 'table' then forbidden = receivers.err
-    elseif i == 8 then others = receivers
-    else before = before + receivers - others end
-    if before >= 16 then break end
+  -- user may not publish the notice. The table saves the slow conversion of numbers.
+  local before, others, forbidden, channel, notice = 0, 0, '', ARGV[7], ARGV[8]
+  local call, suffixes = redis.pcall, {':8', ':7', ':6', ':5', ':4', ':3', ':2', ':1', ''}
+  for i = 1, 9 do
+    local receivers = call('PUBLISH', channel .. suffixes[i], notice)
+    if receivers ~= others then
+      if type(receivers) == 'table' then forbidden = receivers.err
+      elseif i == 1 then others = receivers
+      else before = before + receivers - others end
+      if before >= 16 then break end
+      notice = before > 0 and ARGV[8] .. ' ' .. before or ARGV[8]
+    end
   end
   return {6, now, 0, forbidden, before, identity}
 end

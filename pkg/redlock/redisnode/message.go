@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"time"
 
@@ -39,6 +40,20 @@ func (m *message) expired(now time.Time) bool {
 	return m.onReply == nil && !now.Before(m.call.req.Deadline)
 }
 
+// batchFrom is the number of unanswered messages from which further ones share a system call. The
+// server is busy then, and a write costs more than all other work for a request.
+const batchFrom = 8
+
+// writeBatch lets other goroutines add their messages, and then sends all.
+func (n *Node) writeBatch(s *session) {
+	runtime.Gosched()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.session == s && len(s.buffer) > 0 {
+		s.writeBuffer()
+	}
+}
+
 // mayWrite reports whether a message can be written at once. This method and the following
 // ones need the node's mutex.
 func (s *session) mayWrite() bool {
@@ -47,28 +62,40 @@ func (s *session) mayWrite() bool {
 
 // write sends a message. It returns false if the message was not sent, because the connection
 // broke while it was idle.
-func (s *session) write(m message, now time.Time, timeout time.Duration) bool {
+func (n *Node) write(s *session, m message, now time.Time) bool {
 	if len(s.unanswered) == 0 {
 		if err := s.checkAlive(); err != nil {
 			s.fail(err)
 			return false
 		}
 	}
-	s.buffer = s.encodeMessage(s.buffer[:0], &m)
+	unsent := len(s.buffer)
+	s.buffer = s.encodeMessage(s.buffer, &m)
 	m.serverID, m.inQuarantine = s.serverID, !s.mayGrant(&m.call.req)
-	m.size, m.sent, m.giveUpAt = len(s.buffer), now, now.Add(timeout)
+	m.size, m.sent, m.giveUpAt = len(s.buffer)-unsent, now, now.Add(n.cfg.NodeTimeout)
 	if m.onReply == nil && m.call.req.Deadline.Before(m.giveUpAt) {
 		m.giveUpAt = m.call.req.Deadline
 	}
 	s.unanswered = append(s.unanswered, m)
 	s.inFlight += m.size
-	if _, err := s.stream.Write(s.buffer); err != nil {
-		s.fail(err) // the server may have received a part, so the message counts as sent
+	switch {
+	case len(s.unanswered) < batchFrom:
+		s.writeBuffer()
+	case unsent == 0:
+		n.writers.Go(func() { n.writeBatch(s) })
 	}
 	if s.readDeadline.IsZero() {
 		s.setReadDeadline(m.giveUpAt)
 	}
 	return true
+}
+
+// writeBuffer sends the encoded messages.
+func (s *session) writeBuffer() {
+	if _, err := s.stream.Write(s.buffer); err != nil {
+		s.fail(err) // the server may have received a part, so the messages count as sent
+	}
+	s.buffer = s.buffer[:0]
 }
 
 // setReadDeadline sets when the reader checks whether it still has to wait. Replies and later

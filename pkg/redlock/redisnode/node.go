@@ -96,6 +96,7 @@ type Node struct {
 	queue         []message // messages that could not be written at once
 	closed        bool
 	subscriptions sync.WaitGroup
+	writers       sync.WaitGroup // see writeBatch
 
 	listening    sync.Mutex // never locked together with mu
 	listener     *listener  // nil without subscriptions
@@ -198,7 +199,7 @@ func (n *Node) submit(c call, now time.Time) error {
 		if err := n.checkSendable(&m, now); err != nil {
 			return err
 		}
-		if n.session.write(m, now, n.cfg.NodeTimeout) {
+		if n.write(n.session, m, now) {
 			return nil
 		}
 	}
@@ -249,7 +250,7 @@ func (n *Node) flush() (rejected []unsent) {
 			rejected = append(rejected, unsent{m, err})
 			continue
 		}
-		if !s.write(m, now, n.cfg.NodeTimeout) {
+		if !n.write(s, m, now) {
 			break
 		}
 	}
@@ -276,6 +277,7 @@ func (n *Node) Close() error {
 	n.closed = true
 	n.mu.Unlock()
 	<-n.stopped
+	n.writers.Wait()
 	n.subscriptions.Wait()
 	return nil
 }

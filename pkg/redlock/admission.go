@@ -1,0 +1,54 @@
+package redlock
+
+import (
+	"container/list"
+	"errors"
+	"time"
+)
+
+// maxAdmitted is how many queues of one Locker may begin a turn at once. It fills the connection to
+// a node. With thousands, all requests would time out, and their repetitions would add to the load.
+const maxAdmitted = 128
+
+// admission bounds the load of callers that want many different locks. The Locker's mutex guards
+// it.
+type admission struct {
+	admitted map[*queue]struct{}
+	backlog  list.List // of *queue
+}
+
+func (a *admission) full() bool { return len(a.admitted) >= maxAdmitted }
+
+// leave gives the place of a queue to the backlog.
+func (a *admission) leave(q *queue) {
+	delete(a.admitted, q)
+	for !a.full() && a.backlog.Len() > 0 {
+		next, _ := a.backlog.Front().Value.(*queue)
+		next.resume()
+	}
+}
+
+// view says why the backlog waits.
+func (a *admission) view(now time.Duration) View {
+	for q := range a.admitted {
+		if m := q.current.machine; m.listening {
+			return m.view(now)
+		}
+	}
+	return View{Reason: "the nodes have not answered earlier callers of this Locker yet"}
+}
+
+// needsAdmission reports whether a turn keeps its place: during its first attempt, and while the
+// nodes can grant no lock at all. A wait for one lock must not delay the callers of others.
+func (m *machine) needsAdmission(now time.Duration) bool {
+	if m.state != stateWatching {
+		return m.state == stateProbing || m.state == stateContending
+	}
+	usable := m.count(func(p *peer) bool {
+		e, failed := errors.AsType[*NodeError](p.err)
+		down := failed && (e.Kind == KindTimeout || e.Kind == KindConnection)
+		return !down && !p.mustWait(now) && (p.seen || p.err != nil)
+	})
+	owner, _ := m.topOwner()
+	return usable < Quorum(len(m.peers)) && owner == ""
+}
