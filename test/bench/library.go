@@ -11,7 +11,6 @@ import (
 	"github.com/go-redsync/redsync/v4"
 	redsyncredis "github.com/go-redsync/redsync/v4/redis"
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -162,9 +161,7 @@ func asError(call func(context.Context) (bool, error)) func(context.Context) err
 func newRedsync(r *resources, servers []*redistest.Server, through network) *redsync.Redsync {
 	var pools []redsyncredis.Pool
 	for _, s := range servers {
-		client := redis.NewClient(&redis.Options{Addr: through.route(s.Addr())})
-		r.Cleanup(func() { _ = client.Close() })
-		pools = append(pools, goredis.NewPool(client))
+		pools = append(pools, goredis.NewPool(newClient(r, through.route(s.Addr()))))
 	}
 	return redsync.New(pools...)
 }

@@ -42,6 +42,8 @@ type report struct {
 	Setting map[string]string `json:"setting"`
 	Results []result          `json:"results"`
 	Checks  []check           `json:"checks"`
+
+	Contention []throughput `json:"contention,omitempty"`
 }
 
 // check compares a result with its aim.
@@ -103,6 +105,9 @@ func verdict(ok bool) string {
 }
 
 func (rep *report) table(results []result) {
+	if len(results) == 0 {
+		return
+	}
 	w := tabwriter.NewWriter(rep.out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	severalRuns := slices.ContainsFunc(results, func(r result) bool { return r.Medians != nil })
 	fmt.Fprint(w, "  measure\tlibrary\tnodes\tstate\tn\tfailed\tp50\tp99\tmax\tunit\t")
