@@ -37,7 +37,8 @@ var _ = Describe("Redis nodes that each have their own user, password and CA", o
 		}
 		kubectl(ctx, "create", "namespace", system)
 		kubectl(ctx, secret...)
-		helm(ctx, installArgs("quorums.default.secretName=managed", "quorums.default.nodes={"+strings.Join(nodes, ",")+"}")...)
+		helm(ctx, installArgs("quorums.default.secretName=managed",
+			"quorums.default.nodes={"+strings.Join(nodes, ",")+"}")...)
 
 		w := workload{"managed", "ledger"}
 		newNamespace(ctx, "managed")
