@@ -181,21 +181,21 @@ func (a *app) newKeeper() *certificates.Keeper {
 	return k
 }
 
-// supportsRestartAllContainers reports whether the API server has Kubernetes 1.36 or later.
-func (a *app) supportsRestartAllContainers() (bool, error) {
+// kubernetesMinor returns the minor version of the API server.
+func (a *app) kubernetesMinor() (int, error) {
 	d, err := discovery.NewDiscoveryClientForConfig(a.rest)
 	if err != nil {
-		return false, fmt.Errorf("create a client for the API server: %w", err)
+		return 0, fmt.Errorf("create a client for the API server: %w", err)
 	}
 	v, err := d.ServerVersion()
 	if err != nil {
-		return false, fmt.Errorf("ask the API server for its version: %w", err)
+		return 0, fmt.Errorf("ask the API server for its version: %w", err)
 	}
 	minor, err := strconv.Atoi(strings.TrimRight(v.Minor, "+"))
 	if err != nil {
-		return false, fmt.Errorf("the API server's minor version %q is not a number", v.Minor)
+		return 0, fmt.Errorf("the API server's minor version %q is not a number", v.Minor)
 	}
-	return v.Major == "1" && minor >= 36, nil
+	return minor, nil
 }
 
 func (a *app) addPauses() error {

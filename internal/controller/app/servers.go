@@ -73,11 +73,11 @@ func (a *app) addServer(name, address string, handler http.Handler, certificate 
 }
 
 func (a *app) webhooks() (http.Handler, error) {
-	restart, err := a.supportsRestartAllContainers()
+	minor, err := a.kubernetesMinor()
 	if err != nil {
 		return nil, err
 	}
-	settings, err := a.File.Settings(a.version, restart)
+	settings, err := a.File.Settings(a.version, minor)
 	if err != nil {
 		return nil, err
 	}

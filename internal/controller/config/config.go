@@ -129,7 +129,7 @@ func (c *File) check() error {
 			return fmt.Errorf("quorums.%s.%w", name, err)
 		}
 	}
-	_, err := c.Settings("", false)
+	_, err := c.Settings("", 0)
 	return err
 }
 
@@ -182,7 +182,7 @@ func hasOwnDomain(label string) bool {
 }
 
 // Settings returns the settings for the injection of sidecars. version is the controller's.
-func (c *File) Settings(version string, restartAllContainers bool) (injection.Settings, error) {
+func (c *File) Settings(version string, kubernetesMinor int) (injection.Settings, error) {
 	defaults, err := podsettings.ChartDefaults(c.Sidecar.Defaults)
 	if err != nil {
 		return injection.Settings{}, err
@@ -191,15 +191,16 @@ func (c *File) Settings(version string, restartAllContainers bool) (injection.Se
 		Installation: podsettings.Installation{
 			Defaults:             defaults,
 			CrossNamespaceLocks:  c.CrossNamespaceLocks,
-			RestartAllContainers: restartAllContainers,
+			RestartAllContainers: kubernetesMinor >= 36,
 			RoleLabel:            c.RoleLabel,
 		},
-		Image:       c.Sidecar.Image,
-		ToolImage:   c.Sidecar.ToolImage,
-		PullPolicy:  c.Sidecar.PullPolicy,
-		ClusterName: c.ClusterName,
-		Quorums:     map[string]injection.Quorum{},
-		Version:     version,
+		Image:           c.Sidecar.Image,
+		ToolImage:       c.Sidecar.ToolImage,
+		PullPolicy:      c.Sidecar.PullPolicy,
+		KubernetesMinor: kubernetesMinor,
+		ClusterName:     c.ClusterName,
+		Quorums:         map[string]injection.Quorum{},
+		Version:         version,
 	}
 	for name, q := range c.Quorums {
 		s.Quorums[name] = injection.Quorum{Nodes: q.Nodes, KeyPrefix: q.KeyPrefix, Username: q.Username}

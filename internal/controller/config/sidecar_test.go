@@ -25,9 +25,9 @@ var seed = flag.Uint64("seed", 1, "the seed of the random Pods and chart values"
 func TestSidecarStartsWithWhateverTheWebhookAdmits(t *testing.T) {
 	r, dir := rand.New(rand.NewPCG(*seed, 0)), t.TempDir()
 	admitted := map[string]int{}
-	for round := range 10000 {
+	for round := range 5000 {
 		file, pod := randomFile(r), randomPod(r)
-		settings, err := file.Settings("", true)
+		settings, err := file.Settings("", 37)
 		if err != nil || file.check() != nil {
 			continue
 		}

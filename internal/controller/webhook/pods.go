@@ -76,7 +76,7 @@ func (p *Pods) answer(ctx context.Context, req admission.Request) (admission.Res
 	if err := json.Unmarshal(req.Object.Raw, pod); err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: read the Pod: %w", err)), ResultError
 	}
-	log := p.Log.WithValues("namespace", req.Namespace, "pod", nameOf(pod), "uid", req.UID)
+	log := p.Log.WithValues("namespace", req.Namespace, "pod", injection.NameOf(pod), "uid", req.UID)
 	result, err := p.inject(ctx, req, pod)
 	switch {
 	case err != nil:
@@ -92,15 +92,11 @@ func (p *Pods) answer(ctx context.Context, req admission.Request) (admission.Res
 	if err != nil {
 		return admission.Errored(http.StatusInternalServerError, fmt.Errorf("podlease: %w", err)), ResultError
 	}
+	if len(result.Warnings) > 0 { // the creator of a Pod is often a program that does not show them
+		log.Info("pod injected with warnings", "warnings", result.Warnings)
+	}
 	log.V(1).Info("pod injected", "lock", result.Lock, "reasons", result.Reasons)
 	return response.WithWarnings(result.Warnings...), ResultInjected
-}
-
-func nameOf(pod *corev1.Pod) string {
-	if pod.Name != "" {
-		return pod.Name
-	}
-	return pod.GenerateName
 }
 
 // inject reads the credentials and the Job that the injection needs, and injects the sidecar.
