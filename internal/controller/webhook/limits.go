@@ -126,6 +126,9 @@ func (l *limiter) admit(
 	if places, err = acquirePlace(ctx, l.large); err != nil {
 		return nil, nil, err
 	}
+	if len(review) <= smallReview { // the review is complete, so a deadline could only cancel the request
+		return review, places, inspect(review, largeValues)
+	}
 	connection := http.NewResponseController(w)
 	_ = connection.SetReadDeadline(time.Now().Add(l.transfer)) // tests without a connection return an error
 	review, err = readAtMost(body, review, largeReview)
