@@ -88,13 +88,13 @@ func (m *machine) contendAt() time.Duration {
 }
 
 // lateBy returns how long this candidate leaves an available lock to the others. If it yields, that
-// includes a whole attempt of a candidate with the lowest priority.
+// includes a whole attempt of a candidate with the lowest limit of its priority.
 func (m *machine) lateBy() time.Duration {
 	if !m.yielding {
 		return m.delay
 	}
 	opt := &m.servers.opt
-	return m.delay + opt.TTL/4 + (attemptTimeouts+1)*opt.NodeTimeout
+	return m.delay + opt.TTL/2 + (attemptTimeouts+1)*opt.NodeTimeout
 }
 
 // freeAt returns when a quorum of nodes may grant the lock, according to their last replies. The

@@ -211,14 +211,14 @@ func TestARetiredHolderKeepsItsTerm(t *testing.T) {
 func TestAnUnreadyStandbyLosesEvenAgainstTheLowestPriority(t *testing.T) {
 	inModes(t, beside, func(w *world) {
 		a, _, c, d := w.start(healthy), w.start(sick), w.start(healthy), w.start(healthy)
-		c.SetPriority(-90)
-		d.SetPriority(election.LowestPriority)
+		c.SetPriority(election.LowestPriority)
+		d.LimitPriority(-200)
 		a.stop()
 		w.expect(10*time.Second, c, 2)
 		for _, n := range c.nodes {
 			n.Cut(true)
 		}
-		w.expect(15*time.Second, d, 3)
+		w.expect(16*time.Second, d, 3)
 	})
 }
 
