@@ -349,6 +349,17 @@ linters:
             - github.com/spf13/cobra
             - k8s.io
             - sigs.k8s.io/yaml
+        standalone:
+          list-mode: strict
+          files: ["**/internal/exec/standalone/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/exec/
+            - github.com/podlease/podlease/internal/settings$
+            - github.com/podlease/podlease/internal/settings/nodes$
+            - github.com/podlease/podlease/pkg/election$
+            - github.com/go-logr/logr
         demo:
           list-mode: strict
           files: ["**/internal/cli/demo/*.go", "!$test"]
@@ -371,10 +382,12 @@ linters:
             - github.com/redis/go-redis/v9
         cluster:
           list-mode: strict
-          files: ["**/internal/cli/cluster/*.go", "!$test"]
+          files: ["**/internal/cli/cluster/*.go", "**/internal/cli/handover/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/annotations$
+            - github.com/podlease/podlease/internal/cli/cluster$
+            - github.com/podlease/podlease/internal/timing$
             - github.com/podlease/podlease/internal/controller/injection$
             - github.com/podlease/podlease/internal/podsettings$
             - github.com/podlease/podlease/internal/settings$
