@@ -34,15 +34,16 @@ type reply struct {
 
 // serviceClient opens new connections to the Service, and stores the replies.
 type serviceClient struct {
-	url  string
-	http *http.Client
+	url      string
+	interval time.Duration
+	http     *http.Client
 
 	mu      sync.Mutex
 	replies []reply
 }
 
 func newServiceClient(url string) *serviceClient {
-	return &serviceClient{url: url, http: &http.Client{
+	return &serviceClient{url: url, interval: probeInterval, http: &http.Client{
 		Timeout:   probeTimeout,
 		Transport: &http.Transport{DisableKeepAlives: true},
 	}}
@@ -52,7 +53,7 @@ func newServiceClient(url string) *serviceClient {
 func (p *serviceClient) run(ctx context.Context) {
 	var asked sync.WaitGroup
 	defer asked.Wait()
-	tick := time.NewTicker(probeInterval)
+	tick := time.NewTicker(p.interval)
 	defer tick.Stop()
 	for {
 		select {

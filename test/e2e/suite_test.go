@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/ginkgo/v2/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -48,6 +49,7 @@ func TestEndToEnd(t *testing.T) {
 	RegisterFailHandler(Fail)
 	suite, reporter := GinkgoConfiguration()
 	suite.Timeout = 90 * time.Minute
+	plannedSpecs = PreviewSpecs("end to end", suite, reporter).SpecReports.WithState(types.SpecStatePassed)
 	RunSpecs(t, "end to end", suite, reporter)
 }
 

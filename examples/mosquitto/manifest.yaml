@@ -1,0 +1,68 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mosquitto
+data:
+  mosquitto.conf: |
+    listener 1883
+    allow_anonymous true
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mosquitto
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: mosquitto}
+  template:
+    metadata:
+      labels: {app: mosquitto}
+      annotations:
+        podlease.io/inject: "true"
+        podlease.io/on-loss: exec
+    spec:
+      securityContext: {runAsNonRoot: true, runAsUser: 65534}
+      containers:
+      - name: mosquitto
+        image: localhost/podlease-examples:dev
+        command: [mosquitto, -c, /config/mosquitto.conf]
+        readinessProbe:
+          tcpSocket: {port: 1883}
+          periodSeconds: 2
+        volumeMounts:
+        - {name: config, mountPath: /config}
+      volumes:
+      - name: config
+        configMap: {name: mosquitto}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: mosquitto
+spec:
+  selector: {app: mosquitto, podlease.io/role: active}
+  ports:
+  - {port: 1883, targetPort: 1883}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: clients
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {app: clients}
+  template:
+    metadata:
+      labels: {app: clients}
+    spec:
+      securityContext: {runAsNonRoot: true, runAsUser: 65534}
+      containers:
+      - name: subscriber
+        image: localhost/podlease-examples:dev
+        command: [sh, -c, "until mosquitto_sub -h mosquitto -t count; do sleep 1; done"]
+      - name: publisher
+        image: localhost/podlease-examples:dev
+        command: [sh, -c, "n=0; while sleep 0.1; do n=$((n + 1)); timeout 1 mosquitto_pub -h mosquitto -t count -m $n; done"]
+      terminationGracePeriodSeconds: 1
