@@ -20,15 +20,7 @@ data:
       quarantine: ""
       defaults:
         cpu: "100m"
-        fencing: ""
-        idleCounters: ""
-        logLevel: ""
         memory: "64Mi"
-        nodeTimeout: ""
-        priority: ""
-        renewInterval: ""
-        stopBudget: ""
-        ttl: ""
     quorums:
       default:
         nodes: ["podlease-redis-default-0.podlease-redis-default.podlease-system.svc:6379","podlease-redis-default-1.podlease-redis-default.podlease-system.svc:6379","podlease-redis-default-2.podlease-redis-default.podlease-system.svc:6379"]

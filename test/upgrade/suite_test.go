@@ -57,6 +57,9 @@ var _ = Describe("The working tree", func() {
 			}
 			specsOfOneLock(old, now)
 			specsOfCommands(old, now)
+			if r == release.Last() {
+				specOfTheConfiguration(old, now)
+			}
 		})
 	}
 })

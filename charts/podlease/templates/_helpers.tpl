@@ -174,7 +174,10 @@ null
 {{ .Values.webhook.certificate.secretName | default (printf "%s-webhook" (include "podlease.fullname" .)) }}
 {{- end -}}
 
-{{/* The configuration file of the controller, see cmd/podlease-controller/config.go. */}}
+{{/*
+The configuration file of the controller, see internal/controller/config. It omits empty defaults,
+because an older controller refuses a name that it does not know.
+*/}}
 {{- define "podlease.config" -}}
 clusterName: {{ .Values.clusterName | quote }}
 roleLabel: {{ .Values.roleLabel | quote }}
@@ -187,7 +190,9 @@ sidecar:
   quarantine: {{ .Values.sidecar.quarantine | quote }}
   defaults:
   {{- range $name, $value := omit .Values.sidecar "image" "quarantine" }}
+    {{- if toString $value }}
     {{ $name }}: {{ $value | quote }}
+    {{- end }}
   {{- end }}
 quorums:
 {{- range $name, $q := include "podlease.quorums" . | fromJson }}
