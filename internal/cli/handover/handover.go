@@ -142,7 +142,7 @@ func (r Request) await(ctx context.Context, before pods) error {
 	former := before.that(pod.active)
 	all, err := r.poll(ctx, before, func(all pods) bool {
 		result, _ := all.outcomeAfter(former)
-		return result == moved || result == returned
+		return result == moved || result == returned || result == unseen && r.To == ""
 	})
 	if err != nil {
 		return fmt.Errorf("wait for the next holder: %w", err)
@@ -156,6 +156,9 @@ func (r Request) await(ctx context.Context, before pods) error {
 	case result == returned:
 		return fmt.Errorf("the role has returned to pod %v, because no standby acquired the lease in time (%s): "+
 			"check the standbys' logs and priorities", former, all.that(pod.standby).reasons())
+	case result == unseen:
+		r.Printf("pod %v has stepped down, and the next holder may run in another cluster or namespace: "+
+			"to see it, you need to reach the sidecars through pods/proxy", former)
 	case len(all.named(holder)) == 0:
 		r.Printf("%s holds the lease, outside the Pods that this command sees", holder)
 	case r.To != "" && len(all.named(holder).named(r.To)) == 0:

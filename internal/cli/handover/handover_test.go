@@ -125,6 +125,24 @@ var handOvers = map[string]struct {
 			w.elect = func() { become(w.a, election.StateSteppedDown); w.a.answer.Holder = "east/shop/a" }
 		}, "a:down", "east/shop/a holds the lease",
 	},
+	"labels cannot show a holder in another cluster": {
+		func(w *world) {
+			w.withoutAnswers()
+			w.a.Sidecar.Args = []string{"--cluster-name=west"}
+			w.elect = func() { become(w.a, election.StateSteppedDown) }
+		}, "a:down", "standbys: 2\npod shop/a has stepped down",
+	},
+	"labels show that a lock of one namespace has no holder": {
+		func(w *world) { w.withoutAnswers(); w.elect = func() { become(w.a, election.StateSteppedDown) } }, "a:down",
+		"error: no Pod is active after 1m0s",
+	},
+	"--to waits for the label of a shared lock": {
+		func(w *world) {
+			w.withoutAnswers()
+			w.To, w.a.Sidecar.Args = "c", []string{"--cluster-name=west"}
+			w.elect = func() { become(w.a, election.StateSteppedDown); w.wins(w.c); w.meanwhile = w.elect }
+		}, preferC, "pod shop/c is active\n",
+	},
 	"--to wins":  {func(w *world) { w.To = "c"; w.wins(w.c) }, preferC, "pod shop/c is active\n"},
 	"--to loses": {func(w *world) { w.To = "shop/c" }, preferC, "pod shop/b is active, not the preferred pod shop/c\n"},
 	"--to without waiting leaves the preference": {

@@ -22,6 +22,8 @@ type pod struct {
 func (p pod) active() bool  { return p.IsActive(p.answer) }
 func (p pod) standby() bool { return !p.active() }
 
+func (p pod) answered() bool { return p.answer.Err == nil }
+
 func (p pod) in(states ...election.State) bool {
 	return slices.Contains(states, election.State(p.answer.State))
 }
@@ -54,7 +56,7 @@ func (p pod) obstacle() string {
 
 // newTermSince reports whether an active Pod has begun another term than before.
 func (p pod) newTermSince(before pod) bool {
-	if p.answer.Err == nil && before.answer.Err == nil {
+	if p.answered() && before.answered() {
 		return p.answer.Term != before.answer.Term
 	}
 	return p.Annotations[annotations.ActiveSince] != before.Annotations[annotations.ActiveSince]
@@ -99,6 +101,7 @@ type outcome int
 const (
 	notBegun outcome = iota // the former holder is still in its term
 	vacant                  // no candidate is active
+	unseen                  // no Pod is active, and no sidecar can name a holder elsewhere
 	returned                // the former holder has acquired the lease again
 	moved
 )
@@ -121,6 +124,9 @@ func (ps pods) outcomeAfter(former pods) (result outcome, holder string) {
 		if holder := p.answer.Holder; result == vacant && holder != "" && !slices.Concat(ps, former).identify(holder) {
 			return moved, holder
 		}
+	}
+	if result == vacant && former[0].MayShareLock() && len(ps.that(pod.answered)) == 0 {
+		return unseen, ""
 	}
 	return result, ""
 }
