@@ -2,6 +2,7 @@ package podsettings
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -15,6 +16,9 @@ All keys begin with ` + "`podlease.io/`" + `. Write them on the **Pod template**
 The webhook refuses a wrong value, and warns about an unknown key. Without ` + "`podlease.io/inject`" + `,
 the other keys have no effect.
 `
+
+// codeQuote matches a single quote, except for an apostrophe inside a word.
+var codeQuote = regexp.MustCompile(`\B'|'\B`)
 
 // settingsNotes has single quotes where the documentation has backquotes.
 const settingsNotes = `
@@ -101,7 +105,7 @@ func Markdown() string {
 	var b strings.Builder
 	b.WriteString(documentHead)
 	section(&b, "Settings", "podlease reads these when Kubernetes creates the Pod.", User)
-	b.WriteString(strings.ReplaceAll(settingsNotes, "'", "`"))
+	b.WriteString(codeQuote.ReplaceAllString(settingsNotes, "`"))
 	section(&b, "Live settings", "You can also change these on a running Pod, for example with\n"+
 		"`kubectl annotate --overwrite pod NAME podlease.io/step-down=\"$(date)\"`.", Live)
 	b.WriteString("\n## Keys that podlease writes\n\n| key | type | meaning |\n| --- | --- | --- |\n")
