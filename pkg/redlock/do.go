@@ -22,12 +22,15 @@ func (l *Locker) Do(ctx context.Context, lock string, work func(context.Context,
 		return err
 	}
 	defer lease.releaseAtQuorum(context.WithoutCancel(ctx))
+	if ctx.Err() != nil {
+		return &WaitError{Lock: lock, Err: ctx.Err()}
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.ctx, func() { cancel(lease.interruption()) })()
 	lease.step(eventKeep)
 	lease.contender.query(func(time.Duration) { lease.contender.onLeaseEnd, err = cancel, lease.ended })
-	if err = errors.Join(err, ctx.Err()); err != nil {
+	if err != nil {
 		return fmt.Errorf("acquire lock %q: %w", lock, err)
 	}
 	err = work(ctx, lease)

@@ -75,3 +75,16 @@ func TestDoStartsNoWorkAfterItsContextHasEnded(t *testing.T) {
 		w.wantAvailable()
 	})
 }
+
+func TestDoReturnsAWaitErrorIfItsContextEndsAsTheLeaseArrives(t *testing.T) {
+	bubble(t, 1, func(w *world) {
+		ctx, cancel := context.WithCancel(w.t.Context())
+		defer cancel()
+		a := w.client("a", func(o *redlock.Options) { o.OnRound = func(redlock.Round) { cancel() } })
+		err := a.Do(ctx, "orders", func(context.Context, *redlock.Lease) error { return nil })
+		if _, ok := errors.AsType[*redlock.WaitError](err); !ok || !errors.Is(err, context.Canceled) {
+			w.t.Errorf("error %#v, want a WaitError, because the function did not run", err)
+		}
+		w.wantAvailable()
+	})
+}
