@@ -17,7 +17,7 @@ const (
 )
 
 // State says what a candidate is doing, and why it is not active. Programs compare the state.
-// People read the reason beside it.
+// People read the reason beside it. See [StateActive] for all states and their meanings.
 type State = candidate.State
 
 // The states.
