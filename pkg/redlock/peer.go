@@ -18,6 +18,7 @@ type peer struct {
 	inQuarantine bool
 	neverExpires bool          // the key has no TTL
 	err          error         // why the last request failed; nil after a reply
+	failingSince time.Duration // with err: when the first error after a reply came
 	heardAt      time.Duration // when the last reply or error came
 	probing      bool          // a probe is under way
 	record       string        // says that the run has succeeded; empty if the node knows of no success
@@ -174,6 +175,9 @@ func (m *machine) onTakeReply(now time.Duration, e event) {
 func (m *machine) see(now time.Duration, e event) {
 	i, r := e.sent.node, e.reply
 	p := &m.peers[i]
+	if p.err == nil && e.err != nil {
+		p.failingSince = now
+	}
 	p.heardAt, p.err = now, e.err
 	if e.err != nil {
 		return // the last reply stays valid (rule 7)

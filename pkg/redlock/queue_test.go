@@ -222,3 +222,27 @@ func TestAWithdrawnAttemptIsNoticedWhileANodeIsDown(t *testing.T) {
 		w.wantLease(w.acquiring(w.t.Context(), w.client("a")), time.Second)
 	})
 }
+
+// With one node down, a short silence of another one leaves no quorum. All callers in the queue
+// wait until the first one asks that node again.
+func TestAShortLossOfTheQuorumCausesAShortWait(t *testing.T) {
+	for silence, limit := range map[time.Duration]time.Duration{
+		700 * time.Millisecond: time.Second,
+		time.Minute:            2500 * time.Millisecond,
+	} {
+		bubble(t, 3, func(w *world) {
+			a := w.distant("a", time.Millisecond)
+			w.acquire(a).StartRelease()
+			time.Sleep(time.Second)
+			a.nodes[0].Cut(true)
+			a.nodes[1].DropReplies(true)
+			got := w.acquiring(w.t.Context(), a)
+			time.Sleep(silence)
+			a.nodes[1].DropReplies(false)
+			w.wantLease(got, limit)
+			if probes := w.servers[1].Handled(redlock.OpProbe); probes > 35 {
+				w.t.Errorf("%d probes in %v, want at most 35", probes, silence)
+			}
+		})
+	}
+}

@@ -133,7 +133,7 @@ func (m *machine) probeNodeAt(p *peer) time.Duration {
 	case p.probing:
 		return never
 	case p.err != nil, p.conflict != "":
-		return p.heardAt + max(opt.RenewInterval, 100*time.Millisecond)
+		return p.heardAt + m.retryInterval(p)
 	case !p.seen:
 		return 0
 	case p.heardAt >= ended, p.owner == "", !m.blocks(p.owner), p != m.witness(p.owner):
@@ -144,6 +144,18 @@ func (m *machine) probeNodeAt(p *peer) time.Duration {
 		return ended
 	}
 	return soon
+}
+
+// retryInterval returns the time between probes of a node that failed or shows a conflict. Without
+// a quorum, no attempt begins before such a node answers. So the interval then starts at the node
+// timeout and doubles: one late reply must not cost a renew interval.
+func (m *machine) retryInterval(p *peer) time.Duration {
+	opt := &m.servers.opt
+	longest := max(opt.RenewInterval, 100*time.Millisecond)
+	if p.err == nil || p.neverExpires || m.count(func(o *peer) bool { return o.err == nil }) >= Quorum(len(m.peers)) {
+		return longest
+	}
+	return min(max(p.heardAt-p.failingSince, opt.NodeTimeout), longest)
 }
 
 // refreshAt returns when a candidate that contends late must probe a node, so that it still knows
