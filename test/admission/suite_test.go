@@ -94,7 +94,8 @@ func build(ctx context.Context) string {
 		return path
 	}
 	out := filepath.Join(GinkgoT().TempDir(), "podlease-controller")
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", out, "../../cmd/podlease-controller")
+	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-X main.version=dev", // the tag of the images in config/
+		"-o", out, "../../cmd/podlease-controller")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	text, err := cmd.CombinedOutput()
 	Expect(err).NotTo(HaveOccurred(), string(text))

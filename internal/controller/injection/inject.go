@@ -194,7 +194,7 @@ type Status struct {
 	Pod string `json:"pod,omitempty"`
 	// UnstableName is the object after which the lock is named, if its name may change.
 	UnstableName string `json:"unstableName,omitempty"`
-	// PriorityLimit is true if the sidecar follows podlease.io/priority-limit.
+	// PriorityLimit is true if the sidecar is known to follow podlease.io/priority-limit.
 	PriorityLimit bool `json:"priorityLimit,omitempty"`
 }
 
@@ -207,7 +207,8 @@ func ReadStatus(podAnnotations map[string]string) (s Status, ok bool) {
 
 func (i *injector) addMetadata() {
 	raw, err := json.Marshal(Status{
-		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: true, Pod: NameOf(i.pod), UnstableName: i.unstableName,
+		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: i.settings.imageHasVersion(),
+		Pod: NameOf(i.pod), UnstableName: i.unstableName,
 		Lock: i.lock, Quorum: i.set.Quorum, Fencing: i.set.Fencing, App: i.appName(), Verdicts: i.verdicts(),
 	})
 	if err != nil {

@@ -84,11 +84,25 @@ func TestMetadata(t *testing.T) {
 		t.Errorf("annotations %v", r.Pod.Annotations)
 	}
 	status, ok := injection.ReadStatus(r.Pod.Annotations)
-	want := injection.Status{PriorityLimit: true,
+	want := injection.Status{
 		Version: "1.0.0", Image: "example.com/podlease-sidecar:1", Lock: "shop/orders",
 		Quorum: "default", Fencing: "redis", App: "app", Pod: "orders-"}
 	if !ok || status != want {
 		t.Errorf("status %+v, want %+v", status, want)
+	}
+}
+
+func TestOnlyASidecarOfThisVersionIsKnownToFollowThePriorityLimit(t *testing.T) {
+	for image, want := range map[string]bool{
+		"sidecar:1.0.0": true, "mirror:5000/sidecar:1.0.0@sha256:ab": true,
+		"sidecar:0.9.0": false, "sidecar:11.0.0": false, "sidecar@sha256:ab": false,
+	} {
+		s := settings()
+		s.Image = image
+		status, _ := injection.ReadStatus(injection.Inject(pod(), request, s).Pod.Annotations)
+		if status.PriorityLimit != want {
+			t.Errorf("image %s: PriorityLimit is %t, want %t", image, status.PriorityLimit, want)
+		}
 	}
 }
 

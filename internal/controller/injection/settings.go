@@ -2,6 +2,7 @@ package injection
 
 import (
 	"maps"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -83,4 +84,11 @@ func (s Settings) WithQuorum(name string, q Quorum) Settings {
 	s.Quorums = maps.Clone(s.Quorums)
 	s.Quorums[name] = q
 	return s
+}
+
+// imageHasVersion reports whether the tag of the sidecar's image is the controller's version.
+// Another image may be that of an older release, which the user's values still name.
+func (s Settings) imageHasVersion() bool {
+	name, _, _ := strings.Cut(s.Image, "@")
+	return strings.HasSuffix(name, ":"+s.Version)
 }

@@ -12,9 +12,6 @@ import (
 	"github.com/podlease/podlease/internal/timing"
 )
 
-// lowestOwn is the lowest priority that users can set, and that old sidecars accept.
-const lowestOwn = -100
-
 // lowered has how far each reason ranks a Pod below the lowest priority that users have set in its
 // election. If the command of a new revision fails, an old Pod takes over before the other new Pods.
 var lowered = map[string]int{
@@ -49,13 +46,13 @@ func priorityAnnotations(pod *corev1.Pod, reason string, floor int) map[string]s
 	want[annotations.PriorityLimit] = strconv.Itoa(limit)
 	if !readsLimit(pod) {
 		want[annotations.SavedPriority] = usersAnnotation(pod)
-		want[annotations.Priority] = strconv.Itoa(max(limit, lowestOwn))
+		want[annotations.Priority] = strconv.Itoa(max(limit, timing.LowestPriority))
 	}
 	return want
 }
 
-// readsLimit is false for an old sidecar, which follows only podlease.io/priority. The controller
-// borrows that annotation, and saves the user's value.
+// readsLimit is false if the sidecar may be an old one, which follows only podlease.io/priority. The
+// controller then borrows that annotation, and saves the user's value.
 func readsLimit(pod *corev1.Pod) bool {
 	status, _ := injection.ReadStatus(pod.Annotations)
 	return status.PriorityLimit
@@ -73,7 +70,7 @@ func usersAnnotation(pod *corev1.Pod) string {
 	case readsLimit(pod):
 		return present
 	}
-	if present == strconv.Itoa(max(limit, lowestOwn)) {
+	if present == strconv.Itoa(max(limit, timing.LowestPriority)) {
 		return pod.Annotations[annotations.SavedPriority]
 	}
 	return present // the user has changed it since
