@@ -76,6 +76,10 @@ linters:
           list-mode: strict
           files: ["**/internal/logging/*.go", "!$test"]
           allow: [$gostd, github.com/go-logr/logr]
+        pauses:
+          list-mode: strict
+          files: ["**/internal/pauses/*.go", "!$test"]
+          allow: [$gostd, github.com/podlease/podlease/internal/annotations$]
         exit:
           list-mode: strict
           files: ["**/internal/exit/*.go", "!$test"]
@@ -116,6 +120,7 @@ linters:
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/annotations$
+            - github.com/podlease/podlease/internal/naming$
             - github.com/podlease/podlease/internal/probe$
             - github.com/podlease/podlease/internal/timing$
             - k8s.io/apimachinery/pkg/api/resource
@@ -127,6 +132,7 @@ linters:
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/naming$
             - github.com/podlease/podlease/internal/plaintext$
             - github.com/podlease/podlease/internal/timing$
         redlocktest:
@@ -278,6 +284,7 @@ linters:
             - github.com/podlease/podlease/internal/controller/
             - github.com/podlease/podlease/internal/exit$
             - github.com/podlease/podlease/internal/logging$
+            - github.com/podlease/podlease/internal/pauses$
             - github.com/podlease/podlease/internal/podsettings$
             - github.com/podlease/podlease/internal/settings$
             - github.com/podlease/podlease/internal/settings/nodes$
@@ -303,6 +310,7 @@ linters:
             - github.com/podlease/podlease/internal/controller/podcache$
             - github.com/podlease/podlease/internal/controller/redisusers$
             - github.com/podlease/podlease/internal/exit$
+            - github.com/podlease/podlease/internal/pauses$
             - github.com/podlease/podlease/internal/placement$
             - github.com/podlease/podlease/internal/podsettings$
             - github.com/podlease/podlease/internal/timing$
@@ -339,6 +347,7 @@ linters:
             - github.com/podlease/podlease/internal/exec/
             - github.com/podlease/podlease/internal/exit$
             - github.com/podlease/podlease/internal/naming$
+            - github.com/podlease/podlease/internal/pauses$
             - github.com/podlease/podlease/internal/plaintext$
             - github.com/podlease/podlease/internal/settings$
             - github.com/podlease/podlease/internal/settings/nodes$
@@ -376,6 +385,7 @@ linters:
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/boottime$
+            - github.com/podlease/podlease/internal/naming$
             - github.com/podlease/podlease/internal/plaintext$
             - github.com/podlease/podlease/pkg/redlock$
             - github.com/podlease/podlease/pkg/redlock/redisnode$
@@ -387,6 +397,7 @@ linters:
             - $gostd
             - github.com/podlease/podlease/internal/annotations$
             - github.com/podlease/podlease/internal/cli/cluster$
+            - github.com/podlease/podlease/internal/pauses$
             - github.com/podlease/podlease/internal/timing$
             - github.com/podlease/podlease/internal/controller/injection$
             - github.com/podlease/podlease/internal/podsettings$
@@ -527,6 +538,10 @@ linters:
       - linters: [gocritic]
         text: exitAfterDefer|deferInLoop
         path: (_test\.go$|^(test|internal/testkit)/)
+      # The keeper starts the user's command. The kernel keeps PIDs, signals and error numbers in 32 bits.
+      - linters: [gosec]
+        text: G(115|204)
+        path: ^internal/exec/keeper/
       # A message may begin with the name of a kind, a field or a setting.
       - linters: [staticcheck, revive]
         text: error strings should not be capitalized

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/naming"
-
 	"github.com/podlease/podlease/internal/plaintext"
 )
 

@@ -57,7 +57,10 @@ func (s *shop) selectAll() { delete(s.service.Spec.Selector, annotations.Role) }
 
 // causes has a part of each message, and how to provoke it.
 var causes = map[string]func(s *shop){
-	"no Pod with a sidecar has the labels app=wbe": func(s *shop) { s.selectAll(); s.service.Spec.Selector["app"] = "wbe" },
+	"no Pod with a sidecar has the labels app=wbe": func(s *shop) {
+		s.selectAll()
+		s.service.Spec.Selector["app"] = "wbe"
+	},
 
 	"Deployment shop/web has 0 replicas": func(s *shop) { s.candidates, s.workloads[0].ScaledToZero = nil, true },
 	"cannot create Pods: exceeded quota": func(s *shop) { s.candidates, s.workloads[0].Failure = nil, "exceeded quota" },

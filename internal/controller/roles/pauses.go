@@ -54,7 +54,7 @@ func TrimPauses(object any) (any, error) {
 // Paused reports whether a lock is paused in a namespace.
 func (p *Pauses) Paused(ctx context.Context, namespace, lock string) (bool, error) {
 	record, key := &corev1.ConfigMap{}, types.NamespacedName{Namespace: namespace, Name: pauses.ConfigMap}
-	if err := p.Records.Get(ctx, key, record); client.IgnoreNotFound(err) != nil {
+	if err := client.IgnoreNotFound(p.Records.Get(ctx, key, record)); err != nil {
 		return false, fmt.Errorf("read ConfigMap %s: %w", key, err)
 	}
 	_, paused := record.Data[pauses.Key(lock)]

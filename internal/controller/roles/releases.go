@@ -69,7 +69,7 @@ func (h *Handover) newest(ctx context.Context, namespace string, pods []*corev1.
 			return h.updateRevision(ctx, key)
 		}
 		set := &appsv1.ReplicaSet{}
-		if err := h.Live.Get(ctx, key, set); client.IgnoreNotFound(err) != nil {
+		if err := client.IgnoreNotFound(h.Live.Get(ctx, key, set)); err != nil {
 			return release{}, fmt.Errorf("read ReplicaSet %s: %w", key, err)
 		}
 		if n := replicaSetRevision(set); n > highest {

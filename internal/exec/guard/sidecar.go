@@ -194,7 +194,7 @@ func (s *Sidecar) Begin(ctx context.Context, term string) (witness syscall.Conn,
 	}()
 	select {
 	case <-accepted:
-		return conn, func() { cancel(); <-ended }, nil
+		return conn, func() { cancel(); <-ended }, nil //nolint:errcheck // the error of cancel
 	case err = <-ended:
 	}
 	cancel()

@@ -38,7 +38,12 @@ func startPods(t *testing.T, ttl time.Duration, priorities ...int) (pods []annot
 		}
 		ended := make(chan error)
 		go func() { ended <- c.Run(t.Context()) }()
-		t.Cleanup(func() { <-ended; locker.Close() })
+		t.Cleanup(func() {
+			if err := <-ended; err != nil {
+				t.Errorf("Run: %v", err)
+			}
+			locker.Close()
+		})
 		pods = append(pods, annotatedPod{c, NewSettings(c, priority, ttl, logr.Discard())})
 		pods[i].Apply(nil)
 		time.Sleep(ttl)

@@ -64,8 +64,8 @@ func WithUsers(file string) Option {
 }
 
 // MinimalRights are the ACL rules that docs/sidecar.md recommends for the user of a sidecar.
-const MinimalRights = "-@all +evalsha +eval +script|load +get +set +pexpire +pttl +del +publish +subscribe +unsubscribe " +
-	"+ping +hello +time +info +client|id +client|setname ~podlease:* &podlease:*"
+const MinimalRights = "-@all +evalsha +eval +script|load +get +set +pexpire +pttl +del +publish +subscribe " +
+	"+unsubscribe +ping +hello +time +info +client|id +client|setname ~podlease:* &podlease:*"
 
 // WithUser adds an ACL user with a password and rules such as "~podlease:* +@all".
 func WithUser(name, password, rules string) Option {

@@ -5,12 +5,13 @@ package release
 import (
 	"bytes"
 	"context"
-	_ "embed"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	_ "embed"
 )
 
 //go:embed releases.txt
