@@ -49,7 +49,8 @@ func Report(err error, program string, stderr io.Writer) int {
 	if err == nil {
 		return OK
 	}
-	fmt.Fprintf(stderr, "%s: %s\n", program, plaintext.Escape(strings.Join(strings.Fields(err.Error()), " ")))
+	line := strings.Join(strings.Fields(err.Error()), " ")
+	fmt.Fprintf(stderr, "%s: %s\n", program, plaintext.Escape(plaintext.HidePasswords(line)))
 	return codeOf(err)
 }
 

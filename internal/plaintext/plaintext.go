@@ -92,3 +92,15 @@ func Redact(s string) string {
 	_, size := utf8.DecodeRuneInString(s[len(kept):])
 	return shown + s[:len(kept)+size] + "…"
 }
+
+var (
+	// userWithPassword ends before the next URL of a list.
+	userWithPassword  = regexp.MustCompile(`://[^\s:/@]*:(?:[^\s/]|/[^\s/])*@`)
+	passwordParameter = regexp.MustCompile(`(?i)([?&]password=)[^\s"]+`)
+)
+
+// HidePasswords removes the passwords of the URLs in a message. Any wrong value may be a URL, and
+// the errors of other packages repeat it.
+func HidePasswords(message string) string {
+	return passwordParameter.ReplaceAllString(userWithPassword.ReplaceAllString(message, "://…@"), "${1}…")
+}
