@@ -61,8 +61,11 @@ func (f *Flags) UnexpectedArgument(argument string) error {
 // strayTruth recognizes --flag false.
 func strayTruth(name string) func(_, argument string) string {
 	return func(_, argument string) string {
-		if word := strings.ToLower(argument); word == "true" || word == "false" {
-			return "write --" + name + "=" + word
+		switch strings.ToLower(argument) {
+		case "true", "yes", "on", "1":
+			return "write --" + name + "=true"
+		case "false", "no", "off", "0":
+			return "write --" + name + "=false"
 		}
 		return ""
 	}

@@ -26,6 +26,7 @@ func TestDurationsMayHaveDays(t *testing.T) {
 func TestValueAfterASwitchIsNoArgument(t *testing.T) {
 	for args, refused := range map[string]bool{
 		"--bare-key false": true, "lock --bare-key True": true,
+		"--bare-key no lock": true, "--bare-key 0": true, "--bare-key off": true, "--bare-key yes": true,
 		"--bare-key lock": false, "false --bare-key": false, "--bare-key -- false": false,
 	} {
 		f := settings.NewFlags("test")
