@@ -3,8 +3,10 @@ package exec_test
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/exectest"
@@ -102,6 +104,30 @@ setsid sh -c "$work" child & wait`, contend("me", nodes(1))...)
 		_, got, stderr, err := sidecartest.Program("sh").Run(ctx, nil, append(args, "--")...)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(got).To(And(Equal(want), ContainSubstring("[a=b c]")), stderr)
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("passes on as many arguments as a shell does", func(ctx SpecContext) {
+		args := append(slices.Repeat([]string{"1:a", ""}, 40_000), strings.Repeat("x", 128<<10-1))
+		command := append([]string{"printf", `%s\n`}, args...)
+		code, stdout, stderr := run(ctx, contend("me", nodes(1)), command...)
+		Expect(code).To(BeZero(), stderr)
+		Expect(stdout).To(Equal(strings.Join(args, "\n") + "\n"))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("forwards a signal that the command sends to its parent", func(ctx SpecContext) {
+		code, _, stderr := run(ctx, contend("me", nodes(1)), "sh", "-c", "kill $PPID; sleep 20")
+		Expect(code).To(Equal(143), stderr)
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("forwards a signal once if both guards get it, as from systemd", func(ctx SpecContext) {
+		c := newLockDir().start("job", lockFiles+`exec >>"$LOG"; trap "echo TERM" TERM; echo ready
+while :; do sleep 0.02; done`, contend("me", nodes(1))...)
+		c.expectReady(ctx)
+		keeper := c.keeper()
+		Expect(c.Signal(syscall.SIGTERM)).To(Succeed())
+		Expect(syscall.Kill(keeper, syscall.SIGTERM)).To(Succeed())
+		Eventually(c.readLog).WithContext(ctx).Should(HaveSuffix("TERM\n"))
+		Consistently(c.readLog).WithContext(ctx).WithTimeout(time.Second).Should(HaveSuffix("ready\nTERM\n"))
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("names the cause if a script cannot start", func(ctx SpecContext) {

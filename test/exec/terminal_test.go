@@ -30,6 +30,8 @@ const (
 	// that comes just after the end of a sleep.
 	works = lockFiles + `trap exit INT; work='while echo work >>"$LOG"; do sleep 0.02; done'
 setsid sh -c "echo ready >>$LOG; $work" & seq 100; eval "$work"`
+	// waits leaves SIGINT at its default action from the moment at which it is ready.
+	waits = lockFiles + `exec cat <(echo ready; exec sleep 600) >>"$LOG"`
 	// prompts asks the user, as ssh and sudo do.
 	prompts = lockFiles + `echo ready >>"$LOG"; read -r word </dev/tty; echo "got $word" >>"$LOG"`
 )
@@ -130,6 +132,28 @@ var _ = Describe("podlease exec on a terminal", func() {
 		Entry("before a pipe", guarded+" | cat"),
 		Entry("in a script", "bash -c '"+guarded+"; true'"),
 	)
+
+	DescribeTable("ends the calling script at Ctrl-C, after the release", func(ctx SpecContext, shell, call string) {
+		flags := patient()
+		t := newLockDir().terminal(ctx, shell+" -c '"+call+`; echo next step >>"$LOG"'`, waits, flags...)
+		t.press(ctrlC)
+		t.expect(ctx, "prompt> ")
+		t.press(`echo "code $?"` + "\n")
+		Expect(t.job.readLog()).To(HaveSuffix("ready\n"))
+		t.expect(ctx, "code 130")
+		code, _, stderr := run(ctx, append(flags, "--wait=20s"), "true")
+		Expect(code).To(BeZero(), stderr)
+	},
+		Entry("in bash", "bash", guarded),
+		Entry("in sh", "sh", guarded),
+		Entry("with redirected input", "bash", guarded+" </dev/null"),
+	)
+
+	It("lets the calling script continue if the job exits with code 130 by itself", func(ctx SpecContext) {
+		t := newLockDir().terminal(ctx, "bash -c '"+guarded+`; echo "code $?"'`, prompts+"; exit 130", patient()...)
+		t.press("no\n")
+		t.expect(ctx, "code 130")
+	}, SpecTimeout(behaviour.Timeout))
 
 	It("ends a job that stays suspended before its successor starts, and starts it again", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(1)

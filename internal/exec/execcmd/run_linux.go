@@ -32,21 +32,26 @@ func (o *Options) Follow(ctx context.Context, p Process) error {
 func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // NewWriter cannot see the file
 	stderr := logging.NewWriter(keeper.BackgroundWriter{Out: p.Stderr})
-	defer stderr.Flush()
 	log := o.logging.Logger(stderr)
 	stderr.ReportTo(log)
-	return exit.Code(exit.Report(o.runGuard(ctx, p.Env, open, log), "podlease", stderr))
+	report := func(err error) int {
+		defer stderr.Flush()
+		return exit.Report(err, "podlease", stderr)
+	}
+	command, err := keeper.NewCommand(o.command, p.Env, log)
+	if err != nil {
+		return exit.Code(report(err))
+	}
+	code := report(o.runGuard(ctx, command, open, log))
+	command.PassOnInterrupt(code)
+	return exit.Code(code)
 }
 
-func (o *Options) runGuard(ctx context.Context, env []string, open Opener, log logr.Logger) error {
+func (o *Options) runGuard(ctx context.Context, command guard.Command, open Opener, log logr.Logger) error {
 	ctx = context.WithoutCancel(ctx) // the guard handles signals itself
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, keeper.ForwardedSignals()...)
 	defer signal.Stop(signals)
-	command, err := keeper.NewCommand(o.command, env, log)
-	if err != nil {
-		return err
-	}
 	alarm, err := guard.NewBootAlarm()
 	if err != nil {
 		return err

@@ -62,6 +62,7 @@ func (c *Command) Start(l guard.Launch) (guard.ProcessTree, error) {
 	t := &tree{
 		command: c, deadline: l.Deadline, foreign: map[int]bool{}, wantsTerminal: interactive(),
 		main: make(chan struct{}), gone: make(chan struct{}), marker: newMarker(),
+		sent: map[syscall.Signal]time.Time{},
 	}
 	for _, pid := range descendants(os.Getpid(), nil) {
 		t.foreign[pid] = true
@@ -97,6 +98,13 @@ func (c *Command) startKeeper(t *tree, l guard.Launch) error {
 		path: c.path, argv: c.argv, env: slices.Concat(c.env, l.Env),
 	}.start()
 	return err
+}
+
+// PassOnInterrupt ends the program with SIGINT if Ctrl-C has caused its exit code. Call it last.
+func (c *Command) PassOnInterrupt(code int) {
+	if code == codeOfSIGINT {
+		c.locked(c.job.passOnInterrupt)
+	}
 }
 
 // watch runs as long as the program. The first process of a container also gets children that it

@@ -6,7 +6,11 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/podlease/podlease/internal/exit"
 )
+
+const codeOfSIGINT = exit.Signalled + int(syscall.SIGINT)
 
 // job makes the guard's process group and the command's look like one job to a shell. They stop and
 // continue together, and the group that uses the terminal gets it. The guard's group may have other
@@ -17,6 +21,9 @@ type job struct {
 	terminal  terminal
 	signals   chan os.Signal // the signals that would stop the guard
 	stoppable bool           // false if the caller ignores SIGTSTP, as a shell does inside $(…)
+
+	guardInterrupted   chan os.Signal // keeps the guard's first SIGINT
+	commandInterrupted bool           // SIGINT has killed the command while it had the terminal
 }
 
 func newJob() *job {
@@ -24,6 +31,10 @@ func newJob() *job {
 	signal.Notify(j.signals, syscall.SIGTTIN, syscall.SIGTTOU)
 	if j.stoppable {
 		signal.Notify(j.signals, syscall.SIGTSTP)
+	}
+	if !signal.Ignored(syscall.SIGINT) {
+		j.guardInterrupted = make(chan os.Signal, 1)
+		signal.Notify(j.guardInterrupted, syscall.SIGINT)
 	}
 	return j
 }
@@ -108,7 +119,7 @@ func (j *job) suspend(t *tree, target int, sig syscall.Signal) {
 
 func (j *job) stop(target int, sig syscall.Signal) {
 	if j.stoppable {
-		stopWith(target, sig)
+		raise(target, sig)
 	}
 	select {
 	case <-j.signals: // from before the stop
@@ -126,7 +137,20 @@ func (j *job) resume(t *tree) {
 
 // commandGone takes the terminal back if a group of the command had it.
 func (j *job) commandGone(t *tree) {
+	j.commandInterrupted = j.commandHasTerminal(t) && t.status.Signalled && int(t.status.Code) == codeOfSIGINT
 	if group := j.terminal.foreground(); t.wantsTerminal && group > 0 && !groupExists(group) {
 		j.terminal.giveTo(syscall.Getpgrp())
+	}
+}
+
+// passOnInterrupt lets Ctrl-C end a calling script. The terminal signals only one group, and bash
+// continues unless it has got SIGINT and its child has died of SIGINT.
+func (j *job) passOnInterrupt() {
+	switch {
+	case !j.guardHasTerminal():
+	case len(j.guardInterrupted) > 0:
+		raise(os.Getpid(), syscall.SIGINT)
+	case j.commandInterrupted:
+		raise(ownGroup, syscall.SIGINT)
 	}
 }

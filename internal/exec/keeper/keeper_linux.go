@@ -22,12 +22,12 @@ func Main() {
 		return
 	}
 	runtime.LockOSThread() // the command gets its Pdeathsig when this thread exits (golang/go#27505)
-	// systemd signals all processes of a service. The command would inherit signal.Ignore.
-	signal.Notify(make(chan os.Signal, 1), ForwardedSignals()...)
+	signals := make(chan os.Signal, 16)
+	signal.Notify(signals, ForwardedSignals()...)
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	syscall.CloseOnExec(l.link)
 	syscall.CloseOnExec(l.witness)
-	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}}
+	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}, signals: signals}
 	if errno, failed := errors.AsType[syscall.Errno](k.run(l)); failed {
 		k.status.Errno = uint32(errno)
 	}
@@ -55,6 +55,7 @@ func ForwardedSignals() []os.Signal {
 // keeper is the state of the process lease-keeper.
 type keeper struct {
 	guard    link[order, status]
+	signals  <-chan os.Signal // see tree.keeperSignalled
 	alarm    guard.Alarm
 	deadline guard.Deadline
 	status   status
@@ -93,6 +94,10 @@ func (k *keeper) run(l launch) (err error) {
 		select {
 		case next = <-orders:
 			k.moveDeadline(next.Deadline)
+		case received := <-k.signals:
+			sig, _ := received.(syscall.Signal)
+			k.status.Received++
+			k.status.LastReceived = int32(sig)
 		case <-children:
 		case <-k.alarm.Rings():
 		}
@@ -130,7 +135,7 @@ func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
 	switch {
 	case pid != int(k.status.PID) || k.status.Exited:
 	case !state.Stopped():
-		k.status.Exited, k.status.Code = true, exitCode(state)
+		k.status.Exited, k.status.Code, k.status.Signalled = true, exitCode(state), state.Signaled()
 	case !k.suspended:
 		k.status.Stops++
 		k.status.StopSignal = int32(state.StopSignal())

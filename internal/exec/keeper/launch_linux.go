@@ -19,6 +19,8 @@ const (
 	// launchVariable makes the program a keeper. Variables with this prefix carry the launch.
 	launchVariable = "PODLEASE_KEEPER"
 	noFile         = -1
+	// partSize keeps a variable below the kernel's limit for one string, which is 128 KiB.
+	partSize = 64 << 10
 )
 
 // launch is what a new keeper must know. It inherits its files under numbers that are free in the
@@ -33,30 +35,55 @@ type launch struct {
 // start starts the keeper, and returns its PID.
 func (l launch) start() (int, error) {
 	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %d %t", launchVariable, l.link, l.witness, l.foreground))
-	for i, word := range append([]string{l.path}, l.argv...) {
-		env = append(env, wordVariable(i)+"="+word)
+	packed := packWords(append([]string{l.path}, l.argv...))
+	for i, part := range slices.Collect(slices.Chunk(packed, partSize)) {
+		env = append(env, partVariable(i)+"="+string(part))
 	}
 	return syscall.ForkExec(ownProgram(), []string{processName}, &syscall.ProcAttr{
 		Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true},
 	})
 }
 
-func wordVariable(i int) string { return launchVariable + "_" + strconv.Itoa(i) }
+func partVariable(i int) string { return launchVariable + "_" + strconv.Itoa(i) }
+
+// packWords writes each word as "length:word". That needs less room than an argument with its
+// pointer, so a long command line that reached the guard also reaches the keeper.
+func packWords(words []string) (packed []byte) {
+	for _, word := range words {
+		packed = fmt.Appendf(packed, "%d:%s", len(word), word)
+	}
+	return packed
+}
+
+// unpackWords returns nil for a text that is not from packWords.
+func unpackWords(packed string) (words []string) {
+	for packed != "" {
+		digits, rest, _ := strings.Cut(packed, ":")
+		length, err := strconv.Atoi(digits)
+		if err != nil || length < 0 || length > len(rest) {
+			return nil
+		}
+		words, packed = append(words, rest[:length]), rest[length:]
+	}
+	return words
+}
 
 // inheritedLaunch returns false unless this process is a keeper.
 func inheritedLaunch() (l launch, ok bool) {
 	if _, err := fmt.Sscan(os.Getenv(launchVariable), &l.link, &l.witness, &l.foreground); err != nil {
 		return launch{}, false
 	}
-	l.path = os.Getenv(wordVariable(0))
-	l.env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, launchVariable) })
-	for {
-		word, found := os.LookupEnv(wordVariable(len(l.argv) + 1))
-		if !found {
-			return l, len(l.argv) > 0
-		}
-		l.argv = append(l.argv, word)
+	var packed strings.Builder
+	for i := 0; os.Getenv(partVariable(i)) != ""; i++ {
+		packed.WriteString(os.Getenv(partVariable(i)))
 	}
+	words := unpackWords(packed.String())
+	if len(words) < 2 {
+		return launch{}, false
+	}
+	l.path, l.argv = words[0], words[1:]
+	l.env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, launchVariable) })
+	return l, true
 }
 
 // ownProgram returns a path of the running program. The one in /proc still works after an upgrade

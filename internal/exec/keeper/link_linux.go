@@ -30,15 +30,18 @@ type order struct {
 
 // status is a message from the keeper. It replaces the one before, so a lost one does no harm.
 type status struct {
-	PID         int32  // of the command's own process, and of its group; 0 before the start
-	Errno       uint32 // why the command did not start
-	TooLate     bool   // the deadline passed before the start
-	Interrupted bool   // the deadline passed while the command's own process ran
-	Exited      bool   // the command's own process has exited with Code
-	Code        int32
-	Stops       uint32 // how often a signal has stopped that process; the last one was StopSignal
-	StopSignal  int32
-	Gone        bool // all processes have exited
+	PID          int32  // of the command's own process, and of its group; 0 before the start
+	Errno        uint32 // why the command did not start
+	TooLate      bool   // the deadline passed before the start
+	Interrupted  bool   // the deadline passed while the command's own process ran
+	Exited       bool   // the command's own process has exited with Code
+	Code         int32
+	Signalled    bool   // a signal has killed that process
+	Stops        uint32 // how often a signal has stopped that process; the last one was StopSignal
+	StopSignal   int32
+	Received     uint32 // how many signals the keeper itself has got; the last one was LastReceived
+	LastReceived int32
+	Gone         bool // all processes have exited
 }
 
 // link is one end of the socket between the guard and the keeper. Both are the same program, so the

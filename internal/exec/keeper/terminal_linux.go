@@ -59,10 +59,11 @@ func whileBlocked(sig syscall.Signal, do func()) {
 	_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil)
 }
 
-// stopWith sends a stop signal to target, which includes this process, and returns when this
-// process continues. Unlike with SIGSTOP, it returns at once if no shell could continue the
-// process: in an orphaned process group, and as the first process of a container.
-func stopWith(target int, sig syscall.Signal) {
+// raise sends a signal to target, which includes this process, and lets it have its default action.
+// After a stop signal, it returns when this process continues. Unlike with SIGSTOP, it returns at
+// once if no shell could continue the process: in an orphaned process group, and as the first
+// process of a container.
+func raise(target int, sig syscall.Signal) {
 	handler := sigaction(sig, &disposition{})
 	defer sigaction(sig, &handler)
 	whileBlocked(sig, func() {

@@ -16,6 +16,9 @@ import (
 // time, so that its own freeze does not count.
 const maxUnanswered = 5
 
+// sameSignalWithin is how far apart the guard and the keeper may get a signal that counts once.
+const sameSignalWithin = 500 * time.Millisecond
+
 // tree is the guard's view of one run of the command. It implements guard.ProcessTree. Its
 // unexported methods, except follow and killOrphans, need the mutex of the Command.
 type tree struct {
@@ -28,6 +31,7 @@ type tree struct {
 	unanswered int
 	deadline   guard.Deadline
 	status     status
+	sent       map[syscall.Signal]time.Time // when the guard last ordered each signal
 	// foreign has the guard's descendants from before the start, such as the tee of a shell script.
 	foreign map[int]bool
 	warned  bool // the log says that the guard may not signal the command
@@ -67,7 +71,10 @@ func (t *tree) SetDeadline(d guard.Deadline) {
 
 // Signal implements guard.ProcessTree.
 func (t *tree) Signal(sig syscall.Signal) {
-	t.command.locked(func() { t.keeper.send(order{Deadline: t.deadline, Action: sendSignal, Signal: int32(sig)}) })
+	t.command.locked(func() {
+		t.sent[sig] = time.Now()
+		t.keeper.send(order{Deadline: t.deadline, Action: sendSignal, Signal: int32(sig)})
+	})
 }
 
 // Kill implements guard.ProcessTree. It does not rely on the keeper.
@@ -131,6 +138,22 @@ func (t *tree) update(s status) {
 	if s.Stops != before.Stops && !s.Exited {
 		t.command.job.commandStopped(t, syscall.Signal(s.StopSignal))
 	}
+	if s.Received != before.Received {
+		t.keeperSignalled(syscall.Signal(s.LastReceived))
+	}
+}
+
+// keeperSignalled treats a signal to the keeper, such as the command's "kill $PPID", as one to the
+// guard. systemd signals both processes, so the guard first waits for a signal of its own.
+func (t *tree) keeperSignalled(sig syscall.Signal) {
+	earliest := time.Now().Add(-sameSignalWithin)
+	time.AfterFunc(sameSignalWithin, func() {
+		t.command.locked(func() {
+			if !t.status.Gone && t.sent[sig].Before(earliest) {
+				_ = syscall.Kill(os.Getpid(), sig)
+			}
+		})
+	})
 }
 
 func (t *tree) finish() {
