@@ -15,7 +15,7 @@ type terminal int
 
 const (
 	standardInput terminal = 0
-	ownGroup               = 0 // as a target of kill(2)
+	ownGroup      int      = 0 // as a target of kill(2)
 )
 
 func openTerminal() terminal {
