@@ -146,7 +146,7 @@ func specsOfUpgradeAndUninstall(shop workload) {
 		pods, err := shop.pods(ctx)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(pods).To(HaveEach(HaveField("Finalizers", BeEmpty())))
-		shop.kubectl(ctx, "annotate", "pod", run.Candidate, "podlease.io/step-down=now")
+		shop.kubectl(ctx, "annotate", "pod", run.Candidate, "podlease.io/step-down=after-uninstall", "--overwrite")
 		v.reportPublished(ctx, v.active(ctx, run.Candidate))
 		v.expectOneLabel()
 		v.expectExclusion()
@@ -157,6 +157,9 @@ func specsOfUpgradeAndUninstall(shop workload) {
 			_, err = client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
 			Expect(apierrors.IsNotFound(err)).To(BeTrue(), name)
 		}
+		follow(ctx, "docs/install.md", "Uninstall")
+		Expect(kubectl(ctx, "get", "clusterrole,validatingadmissionpolicy,validatingadmissionpolicybinding")).
+			NotTo(ContainSubstring("podlease"))
 	}, SpecTimeout(3*timeout))
 }
 
