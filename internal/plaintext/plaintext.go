@@ -72,6 +72,8 @@ var (
 	scheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
 	// location matches a host, a port and a path, as far as the text has them.
 	location = regexp.MustCompile(`^(\[[0-9A-Fa-f:.]*\]|[^:=?#,;&\s]*)(:\d*(/[\w-]*|$)|:\d+\b)?`)
+	// wrongPort cannot be a user with a password, because it begins with an IP address.
+	wrongPort = regexp.MustCompile(`^(\d+(\.\d+){3}|\[[0-9A-Fa-f:.]+\]):[\w-]+$`)
 )
 
 // Redact returns a wrong address or argument for a message. Connection strings have their
@@ -86,7 +88,7 @@ func Redact(s string) string {
 		shown, s = shown+"…@", s[at+1:]
 	}
 	kept := location.FindString(s)
-	if len(kept) == len(s) {
+	if len(kept) == len(s) || wrongPort.MatchString(s) {
 		return shown + s
 	}
 	_, size := utf8.DecodeRuneInString(s[len(kept):])
