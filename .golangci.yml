@@ -481,6 +481,9 @@ linters:
     lll:
       line-length: 120
 
+    misspell:
+      ignore-rules: [mosquitto] # the MQTT broker
+
     nolintlint:
       require-explanation: true
       require-specific: true

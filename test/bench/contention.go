@@ -29,15 +29,15 @@ func crowds() []lockCrowd {
 
 // throughput is what a crowd got from one library.
 type throughput struct {
-	Crowd    lockCrowd   `json:"crowd"`
-	Library  string  `json:"library"`
-	Nodes    int     `json:"nodes"`
-	Rate     float64 `json:"locksPerSecond"`
-	P99      float64 `json:"p99WaitMs"` // includes the callers that gave up
-	Max      float64 `json:"maxWaitMs"`
-	GaveUp   int     `json:"gaveUp"`
-	Commands float64 `json:"commandsPerLock"` // at all nodes together; a script counts as one
-	Share    float64 `json:"smallestShare"`   // of the locks, among the processes
+	Crowd    lockCrowd `json:"crowd"`
+	Library  string    `json:"library"`
+	Nodes    int       `json:"nodes"`
+	Rate     float64   `json:"locksPerSecond"`
+	P99      float64   `json:"p99WaitMs"` // includes the callers that gave up
+	Max      float64   `json:"maxWaitMs"`
+	GaveUp   int       `json:"gaveUp"`
+	Commands float64   `json:"commandsPerLock"` // at all nodes together; a script counts as one
+	Share    float64   `json:"smallestShare"`   // of the locks, among the processes
 }
 
 func measureContention(ctx context.Context, set settings, rep *report) error {
@@ -81,7 +81,7 @@ func (c lockCrowd) measure(ctx context.Context, set settings, lib shortLock) (t 
 		all.Wait()
 		commands, err := countCalls(ctx, servers, lib.commands)
 		t = summarize(outcomes, commands, set.window)
-		return errors.Join(append(errs, err)...)
+		return errors.Join(errors.Join(errs...), err)
 	})
 	t.Crowd, t.Library, t.Nodes = c, lib.name, lib.nodes
 	return t, err
@@ -95,7 +95,7 @@ func (job crowdJob) spawn(ctx context.Context) (outcome crowdOutcome, err error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, job.For+time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0])
+	cmd := exec.CommandContext(ctx, os.Args[0]) //nolint:gosec // the benchmark starts itself
 	cmd.Env, cmd.Stderr = append(os.Environ(), jobVariable+"="+string(text)), os.Stderr
 	if text, err = cmd.Output(); err == nil {
 		err = json.Unmarshal(text, &outcome)

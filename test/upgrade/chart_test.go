@@ -114,7 +114,7 @@ func (v *version) install(ctx context.Context, values []chartValue) installation
 		}
 	}
 	i.manifests = must(i.render(ctx))
-	Expect(must(i.render(ctx)) == i.manifests).To(BeTrue(), "random output would hide that a value has no effect")
+	Expect(must(i.render(ctx))).To(Equal(i.manifests), "random output would hide that a value has no effect")
 	return i
 }
 
