@@ -42,25 +42,29 @@ func source(t *testing.T, dir string) string {
 }
 
 func TestDocumentationListsWhatTheControllerHas(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/controller.md")
-	if err != nil {
-		t.Fatal(err)
+	var doc string
+	for _, page := range []string{"controller.md", "metrics.md"} {
+		text, err := os.ReadFile("../../docs/reference/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		doc += string(text)
 	}
 	var help bytes.Buffer
 	if code := run(t.Context(), []string{"--help"}, nil, &help, os.Stderr); code != exit.OK {
 		t.Fatalf("--help exits with %d, want 0", code)
 	}
 	for heading, want := range map[string][]string{
-		"Flags":         matches(`(?m)^  (--[a-z-]+)`, help.String()),
-		"Configuration": matches(`json:"(\w+)`, source(t, "config")),
-		"Metrics":       matches(`Name: +"(podlease_\w+)"`, source(t, "")),
-		"Events":        matches(`\.Eventf\([^"]*"(\w+)"`, source(t, "")),
+		"Flags":                     matches(`(?m)^  (--[a-z-]+)`, help.String()),
+		"Configuration":             matches(`json:"(\w+)`, source(t, "config")),
+		"Metrics of the controller": matches(`Name: +"(podlease_\w+)"`, source(t, "")),
+		"Events of the controller":  matches(`\.Eventf\([^"]*"(\w+)"`, source(t, "")),
 	} {
-		_, section, _ := strings.Cut(string(doc), "\n## "+heading+"\n")
+		_, section, _ := strings.Cut(doc, "\n## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		firstCells := strings.Join(matches("(?m)^\\| (`.*?) \\|", section), " ")
 		if got := matches(`([\w-]+)`, firstCells); len(want) == 0 || !slices.Equal(got, want) {
-			t.Errorf("%s in docs/controller.md:\n docs: %v\n code: %v", heading, got, want)
+			t.Errorf("%s in docs/reference:\n docs: %v\n code: %v", heading, got, want)
 		}
 	}
 }

@@ -161,7 +161,7 @@ func waitsForCommand(a *app) {
 	a.expectNoLoss("rollout of one replica", a.rollOut) // the Pod on trial is not Ready
 }
 
-// adoptsForwarder follows docs/forward.md. Both rollouts still depend on the role label.
+// adoptsForwarder follows docs/traffic.md. Both rollouts still depend on the role label.
 func adoptsForwarder(a *app) {
 	a.startNginx()
 	change := func(event string, patches ...string) {

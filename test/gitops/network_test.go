@@ -107,7 +107,7 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 	It("moves a running workload to TLS, and then closes the port without it", func(ctx context.Context) {
 		w := start(ctx, false, documentedPolicy(ctx))
 		rolledOut(ctx, shop, orders)
-		steps := documented("install.md", "Turn TLS on")
+		steps := documented("redis.md", "Turn TLS on")
 		Expect(steps).To(HaveLen(3))
 		for i, step := range steps {
 			before := w.works(ctx)

@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	// Each release generates docs/annotations.md from the table that its webhook validates with.
+	// Each release generates annotations.md from the table that its webhook validates with.
 	annotationRow = regexp.MustCompile("(?m)^\\| `(podlease.io/[a-z-]+)` \\|(?:[^|\n]*\\| ([^|\n]*)\\|.*\\|)?")
 	// allowedValue matches the words of a list, and the ends of a range.
 	allowedValue = regexp.MustCompile("(?:^|, |or |from |to |least )`([\\w.-]+)`")
@@ -23,7 +23,7 @@ func annotationBreaks(ctx context.Context, old, now *version) []string {
 	const anyKey = `^podlease\.io/[a-z-]+$`
 	breaks := lost(constants(old.code(ctx), anyKey), constants(now.code(ctx), anyKey))
 	tried := 0
-	for _, row := range annotationRow.FindAllStringSubmatch(string(old.read(ctx, "docs/annotations.md")), -1) {
+	for _, row := range annotationRow.FindAllStringSubmatch(string(old.reference(ctx, "annotations.md")), -1) {
 		key, known := podsettings.Find(row[1])
 		if !known {
 			breaks = append(breaks, row[1]+" is unknown to the webhook")
@@ -36,6 +36,6 @@ func annotationBreaks(ctx context.Context, old, now *version) []string {
 			}
 		}
 	}
-	Expect(tried).NotTo(BeZero(), "the test cannot read docs/annotations.md")
+	Expect(tried).NotTo(BeZero(), "the test cannot read annotations.md")
 	return breaks
 }

@@ -131,6 +131,14 @@ func (v *version) read(ctx context.Context, file string) []byte {
 	return must(os.ReadFile(v.tree(ctx).Path(file)))
 }
 
+// reference returns a page of the reference. Releases up to 40152bb have it directly in docs/.
+func (v *version) reference(ctx context.Context, page string) []byte {
+	if _, err := os.Stat(v.tree(ctx).Path("docs/reference")); err != nil {
+		return v.read(ctx, "docs/"+page)
+	}
+	return v.read(ctx, "docs/reference/"+page)
+}
+
 func (v *version) program(ctx context.Context, name string) sidecartest.Program {
 	if v.built == "" {
 		dir, err := v.tree(ctx).Build(ctx)

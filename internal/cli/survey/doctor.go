@@ -287,7 +287,7 @@ func permissionAdviceFor(err error) string {
 	return advice(err)
 }
 
-const permissionAdvice = "give the user the permissions of the ACL in docs/sidecar.md"
+const permissionAdvice = "give the user the permissions of the ACL in docs/redis.md"
 
 // clock compares the node's clock with the clock of this machine twice, to measure how fast it
 // runs.

@@ -109,7 +109,7 @@ func (s scenario) outlastsTrial() bool {
 	return s.release.exits && s.release.exitsAfter-s.release.listensAfter >= max(10*time.Second, s.minReady)
 }
 
-// The rule of docs/exec.md#rollouts.
+// The rule of docs/lifecycle.md#rollouts.
 func TestRolloutsEndAsInKubernetesAlone(t *testing.T) {
 	var kept, completed, tooLate int
 	for seed := range *seeds {

@@ -51,7 +51,7 @@ warn.
 
 ### app-health
 
-- 'auto': the Pod's own probes [decide which Pod is active](health.md).
+- 'auto': the Pod's own probes [decide which Pod is active](../lifecycle.md).
 - An address: the sidecar checks only this address, every second. After three failures, the Pod
   releases the lease. It does not contend until the app is healthy.
 - 'off': the sidecar ignores the app's health.
@@ -69,57 +69,6 @@ warn.
 - 'restart': all containers restart. This needs Kubernetes 1.36 or later.
 - 'exit': the sidecar exits with code 42.
 - 'exec': the command of the app runs under 'podlease exec', and only while the Pod is active.
-
-### on-delete
-
-A Pod that is being deleted begins no new term. If it is active:
-
-| value | the Pod is active until | the sidecar releases the lease | use it for |
-| --- | --- | --- | --- |
-| 'retire' | its containers have ended | then | an app that serves until its end |
-| 'drain' | the deletion begins | when the containers have ended | a hook that waits for 503 from '/leader' |
-| 'step-down' | the deletion begins | after the stop budget, or at '/v1/stopped' | an app that follows '/leader' |
-
-'auto' means 'retire' if a container has a 'preStop' hook, and with 'on-loss: exec'. Otherwise it
-means 'drain'. So by default, no other Pod becomes active while the app may still act.
-
-With 'podlease.io/forward' and 'on-loss: none', 'auto' means 'step-down', so that clients do not wait
-for an app that ends slowly. Set 'drain' if the old app must have ended before the next one serves.
-
-kube-proxy sends connections to a terminating Pod while the Service has no other endpoint. If your
-ingress controller or load balancer does not, use 'step-down'. It also helps if another container
-ends much later than the app.
-
-### forward
-
-'podlease.io/forward: http' adds [the forwarder](forward.md), in the container 'podlease-forwarder'.
-
-| part | meaning | default |
-| --- | --- | --- |
-| 'NAME' | the name of a TCP port in a container of the Pod | |
-| 'PORT' | where the forwarder listens for clients | 28000 to 28999, by the name: 28442 for 'http' |
-| 'PEER' | where it listens for other forwarders; the same in all Pods of a lock | 29000 to 29999: 29442 for 'http' |
-
-The app keeps its port. The webhook gives the name to 'PORT':
-
-| this | reaches |
-| --- | --- |
-| a Service whose 'targetPort' is 'NAME' or 'PORT'; the 'hostPort' of the port | the active Pod's app |
-| probes and hooks, also by name | the app in their own Pod |
-| a Service whose 'targetPort' is the app's number; a headless Service; an unlisted port | the app in any Pod |
-| a PodMonitor or ServiceMonitor that names the port | the active Pod's app: give metrics a port of their own |
-
-A NetworkPolicy must [allow 'PORT' and 'PEER'](forward.md#networkpolicy). A rule for the app's
-number no longer lets clients in.
-
-The webhook warns about a Service that bypasses the forwarder when you apply the workload.
-'podlease doctor' also finds one that you add or change later. If 'targetPort' must be a number,
-write 'http:9080', and set 'targetPort: 9080' when all Pods have the forwarder.
-
-The webhook gives each container without a 'preStop' hook one that sleeps for 1 s. The
-forwarder then stops passing new connections before the app gets SIGTERM. With 'on-loss: exec',
-[podlease exec keeps this order](forward.md#under-podlease-exec) without a hook. Any other app with
-'on-delete: retire' gets new connections for as long as it listens, and must answer them before it ends.
 
 ### command
 

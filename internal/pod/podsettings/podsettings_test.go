@@ -28,7 +28,7 @@ func metadata(pairs ...string) podsettings.Metadata {
 }
 
 func TestDocumentationIsUpToDate(t *testing.T) {
-	const path = "../../../docs/annotations.md"
+	const path = "../../../docs/reference/annotations.md"
 	want := podsettings.Markdown()
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o600); err != nil {

@@ -109,7 +109,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.OnDelete, Author: User, Builtin: annotations.Auto,
-		Meaning: "When the term of a deleted Pod ends, see below.",
+		Meaning: "When the term of a [deleted Pod](../lifecycle.md#deleting-the-active-pod) ends.",
 		Values: []string{
 			annotations.Auto, annotations.OnDeleteRetire, annotations.OnDeleteStepDown, annotations.OnDeleteDrain,
 		},
@@ -132,7 +132,7 @@ var table = []Key{
 	{
 		Name: annotations.RunID, Author: User, Default: "–",
 		Meaning: "With `on-loss: exec`, in the Pods of a CronJob: each scheduled time succeeds once, " +
-			"see [Run a CronJob once](cron.md).",
+			"see [Run a CronJob once](../cron.md).",
 		Values: []string{annotations.RunIDSchedule},
 	},
 	{
@@ -142,7 +142,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.MeshBypass, Author: User, Default: "the chart's, else `auto`", Chart: "meshBypass",
-		Meaning: "Whether the sidecar bypasses the proxy of Istio or Linkerd, see [platforms](platforms.md).",
+		Meaning: "Whether the sidecar bypasses the proxy of Istio or Linkerd, see [platforms](../platforms.md).",
 		Values:  []string{annotations.Auto, annotations.Off},
 	},
 	{
@@ -157,7 +157,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Forward, Author: User, Default: "–",
-		Meaning: "Every Pod passes the connections to these TCP ports to the active Pod's app, [see below](#forward).",
+		Meaning: "Every Pod passes the connections to these TCP ports to the active Pod's app, see [Ports](../traffic.md#ports).",
 		Allowed: "up to 16 of `NAME`, `NAME:PORT` or `NAME:PORT:PEER`, separated by commas; numbers from `1024` to `32767`",
 		check:   checkForward, maxLength: 512,
 	},
@@ -206,7 +206,7 @@ var table = []Key{
 	{Name: annotations.SameAs, Author: Podlease, Meaning: "The chart's `sameAs` of the Pod's quorum."},
 	{
 		Name: annotations.Conflict, Author: Podlease,
-		Meaning: "The older Pod with [other Redis nodes](redis.md#change-the-nodes), for which this one is paused.",
+		Meaning: "The older Pod with [other Redis nodes](../redis.md#change-the-nodes), for which this one is paused.",
 	},
 	{
 		Name: annotations.Status, Author: Podlease,
@@ -216,7 +216,7 @@ var table = []Key{
 	{Name: annotations.ActiveSince, Author: Podlease, Meaning: "When the term began, while the Pod is active."},
 	{
 		Name: annotations.Lowered, Author: Podlease,
-		Meaning: "Why the controller [ranks the Pod lower](controller.md#priorities), while the reason applies.",
+		Meaning: "Why the controller [ranks the Pod lower](../internals/controller.md#priorities), while the reason applies.",
 	},
 	{Name: annotations.PriorityLimit, Author: Podlease, Meaning: "The highest priority of a lowered Pod."},
 	{

@@ -12,16 +12,16 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/exit"
 )
 
-// section returns the part of docs/sidecar.md under a heading of level two.
+// section returns the part of docs/reference/sidecar.md under a heading of level two.
 func section(t *testing.T, heading string) string {
 	t.Helper()
-	doc, err := os.ReadFile("../../../docs/sidecar.md")
+	doc, err := os.ReadFile("../../../docs/reference/sidecar.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, found := strings.Cut(string(doc), "\n## "+heading+"\n")
 	if !found {
-		t.Fatalf("docs/sidecar.md has no section %q", heading)
+		t.Fatalf("docs/reference/sidecar.md has no section %q", heading)
 	}
 	text, _, _ := strings.Cut(rest, "\n## ")
 	return text
@@ -52,7 +52,7 @@ func TestDocumentationHasTheFlagsOfTheHelp(t *testing.T) {
 		matches(`(?m)^  (--[a-z-]+)`, help.String()), func(name string) bool { return name == "--version" },
 	)
 	if !slices.Equal(got, want) {
-		t.Errorf("docs/sidecar.md and --help differ:\n docs: %v\n help: %v", got, want)
+		t.Errorf("docs/reference/sidecar.md and --help differ:\n docs: %v\n help: %v", got, want)
 	}
 }
 
@@ -64,6 +64,6 @@ func TestDocumentationHasTheExitCodes(t *testing.T) {
 	}
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
-		t.Errorf("docs/sidecar.md lists exit codes %v, the program has %v", got, want)
+		t.Errorf("docs/reference/sidecar.md lists exit codes %v, the program has %v", got, want)
 	}
 }

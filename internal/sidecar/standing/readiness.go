@@ -55,7 +55,7 @@ const (
 )
 
 // readiness gives the role to a candidate whose app is ready, without the API server. It only ranks
-// the candidates, so it never leaves the lock free (docs/health.md):
+// the candidates, so it never leaves the lock free (docs/lifecycle.md):
 //
 //   - A ready standby offers to take over, with a short-lived key on the nodes.
 //   - While there is an offer, an unready standby contends after all ready ones.

@@ -63,7 +63,7 @@ func WithUsers(file string) Option {
 	}
 }
 
-// MinimalRights are the ACL rules that docs/sidecar.md recommends for the user of a sidecar.
+// MinimalRights are the ACL rules that docs/redis.md recommends for the user of a sidecar.
 const MinimalRights = "-@all +evalsha +eval +script|load +get +set +pexpire +pttl +del +publish +subscribe " +
 	"+unsubscribe +ping +hello +time +info +client|id +client|setname ~podlease:* &podlease:*"
 

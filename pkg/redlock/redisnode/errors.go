@@ -90,7 +90,7 @@ var replyDiagnoses = map[string]diagnosis{
 	"NOAUTH":      {redlock.KindAuth, "the server requires a password: give user and password"},
 	"WRONGPASS":   {redlock.KindAuth, "the user or password is wrong, or the user is disabled: correct the credentials"},
 	"DENIED":      {redlock.KindAuth, "the server is in protected mode: set a password on it, or protected-mode no"},
-	"NOPERM":      {redlock.KindPermission, "give the user the commands, keys and channels that docs/sidecar.md lists"},
+	"NOPERM":      {redlock.KindPermission, "give the user the commands, keys and channels that docs/redis.md lists"},
 	"READONLY":    {redlock.KindReadOnly, "this is a replica: use independent masters"},
 	"LOADING":     {redlock.KindLoading, "the server is loading its data: wait until it has finished"},
 	"BUSY":        {redlock.KindLoading, "another client's script blocks the server: SCRIPT KILL ends it"},
