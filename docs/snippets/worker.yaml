@@ -1,0 +1,18 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: counter
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: counter}
+  template:
+    metadata:
+      labels: {app: counter}
+      annotations:
+        podlease.io/mode: worker      # the command runs in one Pod; the other Pod stands by
+    spec:
+      containers:
+      - name: app
+        image: ghcr.io/podlease/sample-app:dev
+        command: [/sample-app, count]
