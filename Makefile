@@ -39,9 +39,16 @@ build: ## Build the programs into bin/
 	CGO_ENABLED=0 go build -trimpath -o $(BIN)/ $(PROGRAMS:%=./cmd/%)
 	@ln -sf podlease $(BIN)/kubectl-podlease
 
+.PHONY: $(BIN)/podlease
+$(BIN)/podlease:
+	@$(MAKE) --no-print-directory build PROGRAMS=podlease
+
+.PHONY: install
+install: ## Build podlease, and install it in the current context (not kind: REGISTRY=HOST/PATH; values: HELMFLAGS)
+	@hack/install $(HELMFLAGS)
+
 .PHONY: demo
-demo: ## Show elections, hand-overs and a crash on embedded Redis nodes (Ctrl-C ends it)
-	CGO_ENABLED=0 go build -trimpath -o $(BIN)/podlease ./cmd/podlease
+demo: $(BIN)/podlease ## Show elections, hand-overs and a crash on embedded Redis nodes (Ctrl-C ends it)
 	@$(BIN)/podlease demo
 
 .PHONY: demo-kubernetes
@@ -167,7 +174,7 @@ IMAGES ?= build/images$(if $(filter-out $(shell go env GOARCH),$(ARCH)),/$(ARCH)
 image: $(filter-out image-podlease-exec image-podlease-forwarder,$(PROGRAMS:%=image-%)) ## Write docker archives to build/images, without Docker (ARCH=arm64 for arm64)
 
 .PHONY: sample-image
-sample-image: image-sample-app ## Write a docker archive of the app in config/samples
+sample-image: image-sample-app ## Write a docker archive of the app in the tutorial and the recipes
 
 # The programs in the image of a program. An init container copies podlease-exec from the image podlease.
 programs_of = $(1) $(if $(filter podlease,$(1)),podlease-exec) $(if $(filter podlease-sidecar,$(1)),podlease-forwarder)
@@ -191,8 +198,6 @@ dockerfile-proof: ## Build every target of the Dockerfile, without pulling a bas
 
 ##@ Release
 
-REGISTRY ?= ghcr.io
-
 .PHONY: release
 release: $(RELEASE_TOOLS) ## Write the files and images of the release VERSION (v1.2.3) to build/
 	@hack/packages jq:jq
@@ -201,7 +206,7 @@ release: $(RELEASE_TOOLS) ## Write the files and images of the release VERSION (
 
 .PHONY: release-push
 release-push: ## Push the images and the chart of `make release` to REGISTRY (ghcr.io)
-	hack/release push $(VERSION) $(REGISTRY)
+	hack/release push $(VERSION) $(or $(REGISTRY),ghcr.io)
 
 .PHONY: release-dry-run
 release-dry-run: $(RELEASE_TOOLS) ## Release to a registry on this machine, and install podlease from there
