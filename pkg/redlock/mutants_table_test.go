@@ -90,8 +90,8 @@ var mutants = []mutant{
 	info := TokenInfo{`}},
 	},
 	{ // rules 5 and 6
-		name: "a holder sets its key again at a node in quarantine without a valid vote there", harm: "3 votes, want 2",
-		test: "TestCounterexampleANodeInQuarantineCountsOnlyWithAnEarlierVote",
+		name: "a holder sets its key again at a node in quarantine without a valid vote there", harm: notExclusive,
+		test: "TestSimulation", args: inWorld("lost-twice"),
 		edits: []edit{
 			{file: "peer.go", old: `HaveVote: now < m.ballot.votes[i].until,`, new: `HaveVote: m.ballot.wasHolding,`},
 			{file: "ballot.go", old: `if r.InQuarantine && now >= v.until {`, new: `if r.InQuarantine && !b.wasHolding {`},

@@ -124,31 +124,31 @@ func loseVoteTwice(s *simulation) func() {
 	order := s.rng.Perm(3)
 	lost, contested, kept := order[0], order[1], order[2]
 	s.alone(ttl * 7 / 2)
-	p.kill()
-	h.links[lost].cut = true
 	for _, o := range s.others(h) {
-		o.links[contested].cut = true
+		o.stepDown(3 * ttl)
 	}
-	early := ttl*3/100 + s.within(ttl/100)
+	h.links[lost].refused = true // so that no request is under way when the holder reaches the node again
+	// The holder must get the lost vote before its lease ends, which is a stop budget and the drift early.
+	early := h.opt.StopBudget + ttl*3/100 + s.within(ttl/100)
 	s.later(ttl*6/5, "the holder reaches only one node", func() {
-		h.links[contested].cut = true
+		h.links[contested].refused = true
 		free := max(ttl-(s.now-h.links[contested].lastTake), early+1)
-		s.later(free-early, "a contender starts, and reaches one node", func() {
-			p.restart()
-			p.links[kept].cut = true
+		s.later(free-early, "a contender reaches one node", func() {
+			p.links[kept].cut, p.links[contested].cut, p.paused = true, true, false
+			p.contend()
 		})
 		s.later(free-early+ttl/100, "the node restarts, and the holder reaches it again", func() {
 			s.restart(s.nodes[lost])
-			h.links[lost].cut = false
+			h.links[lost].refused = false
+			h.do(event{kind: eventRenew})
 		})
 		s.later(free, "the contender reaches a second node", func() { p.links[contested].cut = false })
 	})
 	s.later(ttl*3, "all candidates reach all nodes again", func() {
-		for _, o := range s.places {
-			o.cutOff(false)
-		}
+		h.links[contested].refused = false
+		p.cutOff(false)
 	})
-	return p.restart
+	return nil
 }
 
 // resumeWithExpiredVote freezes a contender after its first vote, while other candidates hold the
