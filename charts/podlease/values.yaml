@@ -183,8 +183,8 @@ quorumDefaults:
       size: 1Gi
       # -- Empty: the cluster's default.
       storageClassName: ""
-    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. Give at least the quarantine; the chart uses at least 4 s more than the quarantine.
-    minReadySeconds: 35
+    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. Give the quarantine and 14 s, in which sidecars find the new Pod. The chart uses at least 4 s more than the quarantine.
+    minReadySeconds: 45
     # -- Place the Redis Pods of a quorum on different Kubernetes nodes: `soft` (if possible) or `hard` (always).
     antiAffinity: soft
     # -- Default: spread the Redis Pods over zones if possible. A constraint without `labelSelector` selects the Pods of its quorum.

@@ -87,7 +87,7 @@ spec:
         # The Pod is Ready when its quarantine is over. Updates and evictions of other Pods wait for that.
         readinessProbe:
           tcpSocket: {port: redis}
-          initialDelaySeconds: 35
+          initialDelaySeconds: 45
           periodSeconds: 2
         # Every reply is good, even an error such as a full node's. While a script blocks a node, it does not
         # reply, because busy-reply-threshold is 0, and it ignores SIGTERM.

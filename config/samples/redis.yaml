@@ -58,7 +58,7 @@ spec:
         # The Pod is Ready after the quarantine (31 s by default). An update then restarts the
         # next node only when this one grants leases again.
         readinessProbe:
-          initialDelaySeconds: 35
+          initialDelaySeconds: 45
           tcpSocket: {port: redis}
           periodSeconds: 2
         resources:

@@ -150,7 +150,7 @@ func TestChartExplainsWrongValues(t *testing.T) {
 		"quorums.default.copySecret=false":                                "only it can write the Secrets",
 		"quorums.default.deploy.tls.only=true":                            "set deploy.tls.enabled=true too",
 		"quorums.default.deploy.resources.limits.memory=64MB":             "/quorums/default/deploy/resources/limits/memory",
-		"sidecar.quarantine=1m":                                           "deploy.minReadySeconds: 35 is less",
+		"sidecar.quarantine=1m":                                           "deploy.minReadySeconds: 45 is less",
 		"webhook.certificate.caBundle=PEM":                                "set webhook.certificate.secretName too",
 		"serviceAccount.create=false":                                     "serviceAccount.name: give the name",
 	} {

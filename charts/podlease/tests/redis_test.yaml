@@ -48,7 +48,7 @@ tests:
 - it: refuses a quarantine in milliseconds that is longer than minReadySeconds
   set: {sidecar.quarantine: 60000ms}
   asserts:
-  - failedTemplate: {errorPattern: "minReadySeconds: 35 is less than the quarantine"}
+  - failedTemplate: {errorPattern: "minReadySeconds: 45 is less than the quarantine"}
 - it: prefers different zones, and lets the cluster autoscaler move a Pod
   documentSelector: {path: kind, value: StatefulSet}
   asserts:
