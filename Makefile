@@ -228,7 +228,7 @@ bench: bench-build ## Measure podlease, redsync and HAProxy, 4 minutes (BENCHFLA
 bench-peers: bench-build ## Compare podlease with other locks, 15 minutes, and write the results to docs/benchmarks
 	@assets=$$(hack/envtest-assets) && KUBEBUILDER_ASSETS=$$assets \
 	  $(BIN)/bench --json build/peers.json --publish docs/benchmarks $(BENCHFLAGS) \
-	  peers handover frozen footprint
+	  peers frozen
 
 .PHONY: reproduce
 reproduce: bench-build ## Reproduce faults of other lock libraries, and show podlease without them, 2 minutes

@@ -37,6 +37,8 @@ type result struct {
 // report collects results and prints each section as a table.
 type report struct {
 	out io.Writer
+	// aims gets the comparisons with the aims. They are for developers, and are not published.
+	aims io.Writer
 
 	Started time.Time         `json:"started"`
 	Setting map[string]string `json:"setting"`
@@ -54,8 +56,8 @@ type check struct {
 	OK   bool    `json:"ok"`
 }
 
-func newReport(out io.Writer) *report {
-	return &report{out: out, Started: time.Now().UTC(), Setting: map[string]string{}}
+func newReport(out, aims io.Writer) *report {
+	return &report{out: out, aims: aims, Started: time.Now().UTC(), Setting: map[string]string{}}
 }
 
 func (rep *report) intro(set settings) {
@@ -91,7 +93,7 @@ func (rep *report) section(ctx context.Context, m measure, set settings) error {
 	}
 	rep.table(rep.Results[results:])
 	for _, c := range rep.Checks[checks:] {
-		fmt.Fprintf(rep.out, "  %s: %.2f, aim at most %.2f: %s\n", c.Aim, c.Got, c.Want, verdict(c.OK))
+		fmt.Fprintf(rep.aims, "  %s: %.2f, aim at most %.2f: %s\n", c.Aim, c.Got, c.Want, verdict(c.OK))
 	}
 	fmt.Fprintf(rep.out, "  took %.0f s\n", time.Since(start).Seconds())
 	return nil
