@@ -10,17 +10,27 @@ import (
 	"testing"
 )
 
-// evidence.txt must name at least one test for each row in the tables of faults, and each test must
-// exist. A name is a function name, the text of a spec, or the name of a case.
 func TestEachFaultNamesExistingTests(t *testing.T) {
-	rows, shown := faults(t), evidence(t)
-	if len(rows) < 40 {
-		t.Fatalf("found %d faults in docs/guarantees.md, want at least 40", len(rows))
+	_, text, _ := strings.Cut(read(t, root+"/docs/guarantees.md"), "\n## Faults, by what you see\n")
+	expectEvidence(t, "evidence.txt", firstCells(text, "fault"), 40)
+}
+
+func TestEachThreatNamesExistingTests(t *testing.T) {
+	expectEvidence(t, "threats.txt", firstCells(read(t, root+"/docs/security.md"), "stolen or taken over"), 10)
+}
+
+// expectEvidence expects that the list names at least one test for each row, and that each test
+// exists. A name is a function name, the text of a spec, or the name of a case.
+func expectEvidence(t *testing.T, list string, rows []string, atLeast int) {
+	t.Helper()
+	if len(rows) < atLeast {
+		t.Fatalf("found %d rows for %s, want at least %d", len(rows), list, atLeast)
 	}
+	shown := evidence(t, list)
 	named := map[string]map[string]bool{} // by file
 	for _, row := range rows {
 		if len(shown[row]) == 0 {
-			t.Errorf("evidence.txt names no test for the row %q", row)
+			t.Errorf("%s names no test for the row %q", list, row)
 		}
 		for _, test := range shown[row] {
 			path, name, _ := strings.Cut(test, ": ")
@@ -28,36 +38,34 @@ func TestEachFaultNamesExistingTests(t *testing.T) {
 				named[path] = names(t, filepath.Join(root, path))
 			}
 			if !named[path][name] {
-				t.Errorf("evidence.txt, row %q: %s has no test or case named %q", row, path, name)
+				t.Errorf("%s, row %q: %s has no test or case named %q", list, row, path, name)
 			}
 		}
 		delete(shown, row)
 	}
 	for row := range shown {
-		t.Errorf("evidence.txt: docs/guarantees.md has no row %q", row)
+		t.Errorf("%s: the page has no row %q", list, row)
 	}
 }
 
-// faults returns the first cell of each row in the tables of faults.
-func faults(t *testing.T) (rows []string) {
-	t.Helper()
-	_, text, _ := strings.Cut(read(t, root+"/docs/guarantees.md"), "\n## Faults, by what you see\n")
+// firstCells returns the first cell of each row in the tables of the text's first section.
+func firstCells(text, head string) (rows []string) {
 	text, _, _ = strings.Cut(text, "\n## ")
 	for line := range strings.Lines(text) {
 		cell, isRow := strings.CutPrefix(line, "| ")
 		cell, _, _ = strings.Cut(cell, " | ")
-		if isRow && cell != "fault" && cell != "---" {
+		if isRow && cell != head && cell != "---" {
 			rows = append(rows, cell)
 		}
 	}
 	return rows
 }
 
-// evidence returns the tests that evidence.txt lists below each row.
-func evidence(t *testing.T) map[string][]string {
+// evidence returns the tests that a list has below each row.
+func evidence(t *testing.T, list string) map[string][]string {
 	t.Helper()
 	found, row := map[string][]string{}, ""
-	for line := range strings.Lines(read(t, "evidence.txt")) {
+	for line := range strings.Lines(read(t, list)) {
 		text := strings.TrimSpace(line)
 		switch {
 		case text == "" || strings.HasPrefix(line, "#"):
