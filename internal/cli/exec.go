@@ -15,14 +15,12 @@ podlease exec holds the lease itself. With --sidecar=ADDRESS, it follows the sid
 address.
 
 With --run-id, the work succeeds once: if CMD has exited with code 0 for this run ID, here or on
-another machine, podlease exec does not start CMD, and exits with code 0.
-
-` + execcmd.About
+another machine, podlease exec does not start CMD, and exits with code 0.`
 
 func (t *tool) execCommand() *cobra.Command {
 	c := t.command(&cobra.Command{
 		Use: "exec [flags] -- CMD [ARG…]", Short: "run a command only while this program or its sidecar holds a lease",
-		Long: execAbout, Args: cobra.ArbitraryArgs,
+		Long: execAbout, Annotations: map[string]string{afterFlags: execcmd.About}, Args: cobra.ArbitraryArgs,
 		Example: t.examples(
 			[2]string{"exec --lock reports --redis a:6379,b:6379,c:6379 -- ./make-reports", "hold a lease itself"},
 			[2]string{"exec --sidecar http://127.0.0.1:8484 -- /app/worker", "follow a sidecar"},

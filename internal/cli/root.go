@@ -103,6 +103,9 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	return &settings.Error{Text: text + c.CommandPath() + " --help lists all commands"}
 }
 
+// afterFlags is the key of a command's annotation with details, which the help has after the flags.
+const afterFlags = "after-flags"
+
 // action is what a command does after its flags are parsed.
 type action func(ctx context.Context, args []string) error
 
@@ -119,8 +122,14 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })
 	c.SetUsageFunc(func(c *cobra.Command) error {
 		w := c.OutOrStderr()
-		fmt.Fprintf(w, "Usage:\n  %s\n\nExamples:\n%s\nFlags:\n", c.UseLine(), c.Example)
+		fmt.Fprintf(w, "Usage:\n  %s\n\nExamples:\n%s\n", c.UseLine(), c.Example)
+		if !flags.Grouped() {
+			fmt.Fprintln(w, "Flags:")
+		}
 		flags.WriteHelp(w)
+		if text := c.Annotations[afterFlags]; text != "" {
+			fmt.Fprintf(w, "\n%s\n", text)
+		}
 		return nil
 	})
 	c.RunE = func(c *cobra.Command, args []string) error {

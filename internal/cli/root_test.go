@@ -1,9 +1,13 @@
 package cli
 
 import (
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/internal/exec/standalone"
 )
 
 // wrongCommandLines are wrong command lines, with parts of the message.
@@ -176,6 +180,23 @@ func TestHelpAndVersion(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestHelpOfExecBeginsWithTheCommonFlags(t *testing.T) {
+	_, help, _ := podlease(t, nil, "exec", "--help")
+	screen := strings.Join(strings.Split(help, "\n")[:24], "\n")
+	for _, flag := range []string{"lock", "redis", "sidecar"} {
+		if !strings.Contains(screen, "\n  --"+flag+" ") {
+			t.Errorf("the first screen does not describe --%s:\n%s", flag, screen)
+		}
+	}
+	flags := settings.NewFlags("podlease")
+	new(standalone.Options).AddFlags(flags)
+	for _, name := range flags.Names() {
+		if found := regexp.MustCompile(`(?m)^  --`+name+`([ \[]|$)`).FindAllString(help, -1); len(found) != 1 {
+			t.Errorf("the help describes --%s %d times, want once", name, len(found))
+		}
 	}
 }
 

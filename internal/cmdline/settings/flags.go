@@ -48,6 +48,7 @@ type Flags struct {
 	allowed map[string]string
 	env     map[string]string
 	fromEnv map[string]bool
+	groups  []group
 	version bool
 	args    *[]string // nil if arguments are not allowed
 }

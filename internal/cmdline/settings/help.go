@@ -3,27 +3,58 @@ package settings
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/pflag"
 )
 
+// group is a section of the help.
+type group struct {
+	title string
+	names []string
+}
+
+// Group adds a section to the help, with these flags in this order. The flags must exist.
+func (f *Flags) Group(title string, names ...string) {
+	f.groups = append(f.groups, group{title, names})
+}
+
 // WriteHelp lists every flag with its allowed values, its default and its environment variable.
+// The groups come first. The caller writes the title "Flags" if there are none.
 func (f *Flags) WriteHelp(w io.Writer) {
-	f.set.VisitAll(func(flag *pflag.Flag) {
-		if flag.Hidden || !f.describes(flag) {
-			return
+	rest := f.Names()
+	for _, g := range f.groups {
+		fmt.Fprintf(w, "%s:\n", g.title)
+		f.writeFlags(w, g.names)
+		fmt.Fprintln(w)
+		rest = slices.DeleteFunc(rest, func(name string) bool { return slices.Contains(g.names, name) })
+	}
+	if f.Grouped() {
+		fmt.Fprintln(w, "Other flags:")
+	}
+	f.writeFlags(w, rest)
+	if f.set.Lookup(versionFlag) != nil {
+		fmt.Fprintf(w, "  --%s\n        print the version and exit\n", versionFlag)
+	}
+	fmt.Fprint(w, "  -h, --help\n        print this help and exit\n")
+	fmt.Fprint(w, "\nA flag has priority over its environment variable. An empty variable counts as not set.\n")
+}
+
+// Grouped reports whether the help has groups, which have their own titles.
+func (f *Flags) Grouped() bool { return len(f.groups) > 0 }
+
+func (f *Flags) writeFlags(w io.Writer, names []string) {
+	for _, name := range names {
+		flag := f.set.Lookup(name)
+		if !f.describes(flag) {
+			continue
 		}
 		fmt.Fprintf(w, "  %s--%s%s\n        %s\n", shorthand(flag), flag.Name, valueType(flag), flag.Usage)
 		if allowed := f.allowed[flag.Name]; allowed != "" && flag.Value.Type() != "bool" {
 			fmt.Fprintf(w, "        allowed: %s\n", allowed)
 		}
 		fmt.Fprintf(w, "        default: %s; environment: %s\n", shownDefault(flag), Variable(flag.Name))
-	})
-	if f.set.Lookup(versionFlag) != nil {
-		fmt.Fprintf(w, "  --%s\n        print the version and exit\n", versionFlag)
 	}
-	fmt.Fprint(w, "  -h, --help\n        print this help and exit\n")
-	fmt.Fprint(w, "\nA flag has priority over its environment variable. An empty variable counts as not set.\n")
 }
 
 func shorthand(flag *pflag.Flag) string {

@@ -23,7 +23,7 @@ const About = `When the term ends, podlease exec sends --stop-signal to CMD, and
 processes. They are dead before another candidate can acquire the lease. Then podlease exec waits
 for the lease, and runs CMD again.
 
-In the environment of CMD, PODLEASE_FENCING_TOKEN is the fencing token of the term, and
+In the environment of CMD, PODLEASE_FENCING_TOKEN is the fencing token of the term,
 PODLEASE_TERM is the unique name of the term, and PODLEASE_RUN is the run ID, if there is one.
 podlease exec forwards its signals to CMD. CMD must stay in the foreground: when it exits,
 podlease exec stops its other processes. For the probes of a container, see podlease exec probe
