@@ -16,7 +16,11 @@ func (t *tool) demoCommand() *cobra.Command {
 		Use: "demo", Short: "watch elections, hand-overs and crashes in one process",
 		Long: "Runs three embedded Redis nodes and three candidates in this process, and prints which\n" +
 			"candidate is active, and why. It needs no Redis server, no Kubernetes and no network.\n" +
-			"Press Ctrl-C to stop it.",
+			"Press Ctrl-C to stop it.\n\n" +
+			"Each new term has its cause, and the time for which no candidate was active:\n" +
+			"  hand-over  the holder stepped down, and released the lock\n" +
+			"  fail-over  the holder crashed, and its lease expired\n" +
+			"  take-over  the term ended for another reason, for example because too few nodes answered",
 		Example: t.examples(
 			[2]string{"demo", "runs until Ctrl-C"},
 			[2]string{"demo --once", "ends after one election, one hand-over and one crash"},

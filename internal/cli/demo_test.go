@@ -63,7 +63,7 @@ func (h *answers) has(e activation) bool {
 
 var (
 	endpoint = regexp.MustCompile(`^(candidate-\d) +(http://\S+)/v1/leadership$`)
-	active   = regexp.MustCompile(`^[\d:.]{12}  (candidate-\d) +active +token (\d+)  \((\S+) `)
+	active   = regexp.MustCompile(`^[\d:.]{12}  (candidate-\d) +active: (\S+) in .*, token (\d+)$`)
 	client   = &http.Client{}
 )
 
@@ -118,6 +118,7 @@ func requestStepDown(t *testing.T, url string) bool {
 type demoOutput struct {
 	urls        map[string]string // of the candidates
 	example     string            // the command for a step-down
+	firstEvent  int               // the number of its line
 	activations []activation
 	causes      []string // of the activations
 }
@@ -130,20 +131,27 @@ func readDemo(t *testing.T, out io.Reader, answers *answers, onURL func(url stri
 	steppedDown := false
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		t.Log(lines.Text())
+		// On an overloaded machine, the reason for a lost lease may be longer.
+		if len(lines.Text()) > 80 && !strings.Contains(lines.Text(), "standby: ") {
+			t.Errorf("the line %q has more than 80 columns", lines.Text())
+		}
+		if len(got.activations) == 0 {
+			got.firstEvent++
+		}
 		if m := endpoint.FindStringSubmatch(lines.Text()); m != nil {
 			got.urls[m[1]] = m[2]
 			onURL(m[2])
 		}
-		if strings.Contains(lines.Text(), "/v1/step-down") {
+		if strings.Contains(lines.Text(), "for a in ") {
 			got.example = lines.Text()
 		}
 		if m := active.FindStringSubmatch(lines.Text()); m != nil {
-			token, err := strconv.ParseUint(m[2], 10, 64)
+			token, err := strconv.ParseUint(m[3], 10, 64)
 			if err != nil {
 				t.Fatal(err)
 			}
 			now := activation{m[1], token}
-			got.activations, got.causes = append(got.activations, now), append(got.causes, strings.Trim(m[3], ","))
+			got.activations, got.causes = append(got.activations, now), append(got.causes, m[2])
 			// A holder that has lost the lease in the meantime refuses, so the next one is asked.
 			steppedDown = steppedDown || answers.await(now) && requestStepDown(t, got.urls[m[1]])
 		}
@@ -168,6 +176,9 @@ func TestDemoOutputAgreesWithItsEndpoints(t *testing.T) {
 	got := readDemo(t, out, answers, func(url string) {
 		followers.Go(func() { answers.follow(ctx, url+"/v1/leadership") })
 	})
+	if got.firstEvent > 16 {
+		t.Errorf("the first event is in line %d, want 8 events on a screen of 24 lines", got.firstEvent)
+	}
 	for name, url := range got.urls {
 		if !strings.Contains(got.example, strings.TrimPrefix(url, "http://")) {
 			t.Errorf("the example of a step-down is %q: it does not reach %s", got.example, name)

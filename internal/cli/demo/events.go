@@ -20,7 +20,6 @@ type demo struct {
 	updates    chan update
 
 	leader        *candidate // the active candidate, or nil
-	previous      *candidate // the one that was active before
 	term          string     // the last term
 	inactiveSince time.Time  // when the last term ended, or the demo started
 	cause         string     // why the next term begins
@@ -117,7 +116,7 @@ func (d *demo) termBegan(by *candidate, l election.Leadership) {
 		d.termEnded(d.leader.leadership())
 	}
 	d.journal.active(l, d.describeCause(l.Since.Sub(d.inactiveSince)))
-	d.leader, d.previous, d.term = by, by, l.Term
+	d.leader, d.term = by, l.Term
 }
 
 func (d *demo) termEnded(l election.Leadership) {
@@ -141,15 +140,12 @@ func handsOver(l election.Leadership) bool {
 
 // describeCause returns how a candidate became active, and how long no candidate was active before.
 func (d *demo) describeCause(gap time.Duration) string {
-	if d.previous == nil {
-		return fmt.Sprintf("%s, %s after the start", d.cause, formatDuration(gap))
-	}
-	return fmt.Sprintf("%s from %s, %s", d.cause, d.previous.name, formatDuration(gap))
+	return d.cause + " in " + formatDuration(gap)
 }
 
 // handOver asks the holder to step down.
 func (d *demo) handOver() error {
-	d.journal.event(d.leader.name, "steps down", "asked to hand over")
+	d.journal.event(d.leader.name, "is asked to step down")
 	err := d.leader.process.Load().candidate.StepDown(2 * d.opt.TTL)
 	if _, lost := errors.AsType[*election.RefusedError](err); err != nil && !lost {
 		return fmt.Errorf("ask %s to step down: %w", d.leader.name, err)
@@ -174,7 +170,7 @@ func (d *demo) restart(ctx context.Context) error {
 		if err := c.start(ctx, d); err != nil {
 			return err
 		}
-		d.journal.event(c.name, "starts again", "a new process")
+		d.journal.event(c.name, "starts again, as a new process")
 	}
 	return nil
 }
