@@ -13,7 +13,6 @@ import (
 	"github.com/podlease/podlease/internal/cli/survey"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
-	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
@@ -31,20 +30,16 @@ Exit codes:
   1  warnings, or another error
   2  wrong settings
   3  new Pods do not start, too few Redis nodes answer, or two Pods could be active at once;
-     with --redis: a node is ineligible (unfit) or does not answer`
+     with --redis: a node is ineligible or does not answer`
 
 type doctorOptions struct {
 	clusterOptions
 	nodeOptions
-	timeout    time.Duration
-	quarantine time.Duration
-	output     string
+	timeout time.Duration
+	output  string
 }
 
-const (
-	timeoutAllowed          = "a duration from 1ms to 1m, such as 200ms"
-	doctorQuarantineAllowed = "a duration of at least 0s, such as 31s"
-)
+const timeoutAllowed = "a duration from 1ms to 1m, such as 200ms"
 
 func (t *tool) doctorCommand() *cobra.Command {
 	opt := doctorOptions{nodeOptions: nodeOptions{stderr: t.Stderr}}
@@ -82,18 +77,12 @@ func (o *doctorOptions) addFlags(flags *settings.Flags) {
 	flags.Duration(&o.timeout, redisnode.DefaultNodeTimeout, settings.Flag{
 		Name: "node-timeout", Usage: "with --redis: the node timeout of the candidates", Allowed: timeoutAllowed,
 	})
-	flags.Duration(&o.quarantine, timing.DefaultQuarantine, settings.Flag{
-		Name: "quarantine", Usage: "with --redis: the quarantine of the candidates", Allowed: doctorQuarantineAllowed,
-	})
 	addOutputFlag(flags, &o.output)
 }
 
 func (o *doctorOptions) diagnose(ctx context.Context, flags *settings.Flags, version string) (survey.Diagnosis, error) {
-	switch {
-	case o.timeout < time.Millisecond || o.timeout > time.Minute:
+	if o.timeout < time.Millisecond || o.timeout > time.Minute {
 		return survey.Diagnosis{}, flags.Reject("node-timeout", o.timeout.String(), timeoutAllowed)
-	case o.quarantine < 0:
-		return survey.Diagnosis{}, flags.Reject("quarantine", o.quarantine.String(), doctorQuarantineAllowed)
 	}
 	if o.redis.Given() {
 		servers, err := o.open(flags)
@@ -126,24 +115,51 @@ type diagnosis struct{ survey.Diagnosis }
 
 func (d diagnosis) writeTable(w io.Writer) error {
 	for _, node := range d.Nodes {
-		fmt.Fprintf(w, "%s: %s\n", node.Node, node.Verdict)
+		fmt.Fprintf(w, "%s: %s\n", node.Node, nodeWord(node))
 		writeChecks(w, node.Checks)
 	}
 	if len(d.Nodes) > 0 {
 		fmt.Fprintln(w, "all nodes together")
 	}
 	writeChecks(w, d.Set)
-	_, err := fmt.Fprintf(w, "verdict: %s\n", d.Verdict)
+	_, err := fmt.Fprintf(w, "verdict: %s\n", word(d.Verdict))
 	return err
+}
+
+// word returns a verdict for people. JSON and YAML have the verdict itself.
+func word(v survey.Verdict) string {
+	switch v {
+	case survey.Fit:
+		return "ok"
+	case survey.Unfit:
+		return "error"
+	default:
+		return string(v)
+	}
+}
+
+func nodeWord(node survey.Health) string {
+	if !node.Reachable() {
+		return "not reachable"
+	}
+	return word(node.Verdict)
+}
+
+func title(c survey.Check) string {
+	if c.Name == survey.QuarantineCheck {
+		return "quarantine"
+	}
+	return c.Name
 }
 
 func writeChecks(w io.Writer, checks []survey.Check) {
 	verdictWidth, nameWidth := 0, 0
 	for _, c := range checks {
-		verdictWidth, nameWidth = max(verdictWidth, len(c.Verdict)), max(nameWidth, len(c.Name))
+		verdictWidth, nameWidth = max(verdictWidth, len(word(c.Verdict))), max(nameWidth, len(title(c)))
 	}
 	for _, c := range checks {
-		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, c.Verdict, nameWidth, c.Name, plaintext.Escape(c.Found))
+		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, word(c.Verdict), nameWidth, title(c),
+			plaintext.Escape(c.Found))
 		for _, more := range []string{c.Advice, c.Docs} {
 			if more != "" {
 				fmt.Fprintf(w, "      → %s\n", more)

@@ -13,6 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
 	"github.com/podlease/podlease/internal/lease/naming"
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -21,9 +22,10 @@ const nodeTimeout = 2 * time.Second
 
 // nodeOptions select the Redis nodes and the names of the keys.
 type nodeOptions struct {
-	redis  nodes.Settings
-	names  survey.Names
-	stderr io.Writer // for warnings
+	redis      nodes.Settings
+	names      survey.Names
+	quarantine time.Duration
+	stderr     io.Writer // for warnings
 }
 
 func (o *nodeOptions) addFlags(f *settings.Flags) {
@@ -34,10 +36,17 @@ func (o *nodeOptions) addFlags(f *settings.Flags) {
 	f.Bool(&o.names.BareKey, false, settings.Flag{
 		Name: "bare-key", Usage: "the key is the lock's name without the prefix",
 	})
+	f.Duration(&o.quarantine, timing.DefaultQuarantine, settings.Flag{
+		Name: "quarantine", Usage: "with --redis: the quarantine of the candidates",
+		Allowed: "a duration of at least 0s, such as 31s",
+	})
 }
 
 // open checks the settings and connects to the nodes.
 func (o *nodeOptions) open(f *settings.Flags) (*survey.Nodes, error) {
+	if o.quarantine < 0 {
+		return nil, f.Reject("quarantine", o.quarantine.String(), f.Allowed("quarantine"))
+	}
 	if _, err := o.redis.Complete(f); err != nil {
 		return nil, err
 	}
@@ -100,7 +109,7 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *survey.Nodes, loc
 	}
 	r := redisReport{Locks: []redisLock{}}
 	for _, lock := range locks {
-		l := redisLock{Lock: servers.Lock(ctx, o.names, lock)}
+		l := redisLock{Lock: servers.Lock(ctx, o.names, lock, o.quarantine)}
 		l.Pods = labelled(candidates, l.Lock)
 		r.Locks = append(r.Locks, l)
 	}
@@ -147,6 +156,7 @@ func (r redisReport) writeTable(w io.Writer) error {
 		if err := writeNodes(w, l.Nodes); err != nil {
 			return err
 		}
+		writeQuarantine(w, l.Lock)
 		if err := writePods(w, l); err != nil {
 			return err
 		}
@@ -162,7 +172,7 @@ func heldBy(l survey.Lock) string {
 		return fmt.Sprintf("not available: its key never expires, %d of %d nodes; "+
 			"find out which program wrote the key, and delete it if no program needs it", q.Held, q.Size)
 	case l.HolderKnown:
-		return fmt.Sprintf("no holder, %d of %d nodes", q.Held, q.Size)
+		return fmt.Sprintf("no holder, %d of %d nodes answered", q.Answered, q.Size)
 	default:
 		return fmt.Sprintf("holder unknown, %d of %d nodes answered", q.Answered, q.Size)
 	}
@@ -197,6 +207,19 @@ func writeNodes(w io.Writer, votes []survey.Vote) error {
 		}
 	}
 	return table.Flush()
+}
+
+// writeQuarantine names the nodes that grant no new lease yet, and says if that delays an election.
+func writeQuarantine(w io.Writer, l survey.Lock) {
+	for _, v := range l.Nodes {
+		if v.QuarantineMs > 0 {
+			fmt.Fprintf(w, "  node %s is in quarantine for %v more, because it has just started\n",
+				v.Node, time.Duration(v.QuarantineMs)*time.Millisecond)
+		}
+	}
+	if q := l.Quorum; q.Answered >= q.Needed && q.Answered-q.InQuarantine < q.Needed {
+		fmt.Fprintf(w, "  a new lease needs %d nodes that are not in quarantine\n", q.Needed)
+	}
 }
 
 func writePods(w io.Writer, l redisLock) error {

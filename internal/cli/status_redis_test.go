@@ -95,12 +95,12 @@ var lockStates = map[string]struct {
 	},
 	"free, one counter ahead": {
 		nodes:   []nodeKeys{{"", 7}, {"", 7}, {"", 12}},
-		heading: "no holder, 0 of 3 nodes, the next fencing token is larger than 7",
+		heading: "no holder, 3 of 3 nodes answered, the next fencing token is larger than 7",
 		known:   true, bound: 7,
 	},
 	"free, one node is down": {
 		nodes:   []nodeKeys{{"", 7}, {"", 7}, {down, 0}},
-		heading: "no holder, 0 of 3 nodes, the next fencing token is larger than 7",
+		heading: "no holder, 2 of 3 nodes answered, the next fencing token is larger than 7",
 		known:   true, bound: 7,
 	},
 	"one vote, one node is down": {
@@ -110,7 +110,7 @@ var lockStates = map[string]struct {
 	},
 	"votes are split": {
 		nodes:   []nodeKeys{{"a", 7}, {"bb", 7}, {"", 7}},
-		heading: "no holder, 1 of 3 nodes, the next fencing token is larger than 7",
+		heading: "no holder, 3 of 3 nodes answered, the next fencing token is larger than 7",
 		known:   true, bound: 7,
 	},
 	"fewer than a quorum answer": {

@@ -75,6 +75,20 @@ var _ = Describe("podlease status", func() {
 			To(ContainSubstring("holder: shop/orders-1\n"))
 	}, SpecTimeout(behaviour.Timeout))
 
+	It("shows the quarantine of nodes that have just started", func(ctx SpecContext) {
+		servers := redistest.Cluster(GinkgoTB(), 3)
+		Expect(run(ctx, "status", redisFlag(servers...), "--quarantine=1h", "orders").stdout).To(And(
+			HavePrefix("LOCK orders: no holder, 3 of 3 nodes answered\n"),
+			MatchRegexp(`node %s is in quarantine for (1h0m|59m)\d+s more`, servers[2].Addr()),
+			HaveSuffix("a new lease needs 2 nodes that are not in quarantine\n")))
+		Expect(run(ctx, "status", redisFlag(servers...), "--quarantine=1h", "-o=json", "orders").stdout).
+			To(And(ContainSubstring(`"inQuarantine":3`), MatchRegexp(`"quarantineMs":3\d{6}\b`)))
+		Eventually(func() string {
+			return run(ctx, "status", redisFlag(servers...), "--quarantine=1ms", "orders").stdout
+		}).WithContext(ctx).WithPolling(200 * time.Millisecond).
+			Should(And(HavePrefix("LOCK orders"), Not(ContainSubstring("quarantine"))))
+	}, SpecTimeout(behaviour.Timeout))
+
 	It("lists all locks, including those without a holder", func(ctx SpecContext) {
 		servers := redistest.Cluster(GinkgoTB(), 1)
 		s := startHolder(ctx, "one", "a/first", servers)

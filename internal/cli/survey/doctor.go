@@ -35,6 +35,9 @@ func worse(a, b Verdict) Verdict {
 	return order[max(slices.Index(order, a), slices.Index(order, b))]
 }
 
+// QuarantineCheck is the name that programs see for the check of a node's quarantine.
+const QuarantineCheck = "mature"
+
 // Check is one check with its result.
 type Check struct {
 	Name    string  `json:"name"`
@@ -52,10 +55,14 @@ type Health struct {
 	Verdict Verdict `json:"verdict"`
 	Checks  []Check `json:"checks"`
 
-	runID  string
-	offset time.Duration
-	timed  bool
+	reachable bool
+	runID     string
+	offset    time.Duration
+	timed     bool
 }
+
+// Reachable reports whether the node has answered a candidate's first request.
+func (h *Health) Reachable() bool { return h.reachable }
 
 func (h *Health) add(name string, v Verdict, found, advice string) {
 	h.Checks = append(h.Checks, Check{Name: name, Verdict: v, Found: plaintext.Reply(found), Advice: advice})
@@ -119,7 +126,7 @@ func (e *examination) run(ctx context.Context) {
 		e.health.add("reachable", Unfit, err.Error(), advice(err))
 		return
 	}
-	e.health.runID = first.ServerID
+	e.health.reachable, e.health.runID = true, first.ServerID
 	base := e.latency(ctx, first)
 	info, err := e.readInfo(ctx)
 	e.eligibility(info)
@@ -131,9 +138,7 @@ func (e *examination) run(ctx context.Context) {
 
 // probe sends the same request as a candidate that has just started.
 func (e *examination) probe(ctx context.Context) (reply, error) {
-	return ask(ctx, e.node, redlock.Request{
-		Op: redlock.OpProbe, Keys: e.keys, Unseen: true, Quarantine: max(e.lease.Quarantine, time.Second),
-	})
+	return ask(ctx, e.node, firstProbe(e.keys, e.lease.Quarantine))
 }
 
 // advice returns advice about an error. It is empty if the error contains its own advice.
@@ -196,19 +201,19 @@ func (e *examination) eligibility(info map[string]string) {
 }
 
 func (e *examination) quarantine(first reply) {
-	switch up := first.Uptime; {
+	switch up, left := first.Uptime, first.quarantineLeft(e.lease.Quarantine); {
 	case e.lease.Quarantine == 0:
-		e.health.add("mature", Warning, "the quarantine is off",
+		e.health.add(QuarantineCheck, Warning, "the quarantine is off",
 			"turn it on: otherwise a node that restarts without its keys can grant a lock that another candidate still holds")
 	case up < 0:
-		e.health.add("mature", Warning, "the user may not run INFO, so the uptime is unknown",
+		e.health.add(QuarantineCheck, Warning, "the user may not run INFO, so the uptime is unknown",
 			"allow the user to run INFO (+info): otherwise the node grants a new lease only on a connection that is older "+
 				"than the quarantine")
-	case up-time.Second < e.lease.Quarantine:
-		e.health.add("mature", Warning, fmt.Sprintf("up for %v, less than the quarantine of %v", up, e.lease.Quarantine),
-			fmt.Sprintf("wait: the node grants new leases in %v", e.lease.Quarantine+time.Second-up))
+	case left > 0:
+		e.health.add(QuarantineCheck, Warning, fmt.Sprintf("up for %v, less than the quarantine of %v", up, e.lease.Quarantine),
+			fmt.Sprintf("wait: the node grants new leases in %v", left))
 	default:
-		e.health.add("mature", Fit, fmt.Sprintf("up for %v", up), "")
+		e.health.add(QuarantineCheck, Fit, fmt.Sprintf("up for %v", up), "")
 	}
 }
 
@@ -355,12 +360,12 @@ func (d *Diagnosis) number() {
 		}
 	}
 	if failed > 0 {
-		verdict, found = Warning, fmt.Sprintf("%s; down or unfit now: %d", found, failed)
-		advice = fmt.Sprintf("fix the unfit nodes above: until then, %d more may fail", size-needed-failed)
+		verdict, found = Warning, fmt.Sprintf("%s; down or ineligible now: %d", found, failed)
+		advice = fmt.Sprintf("fix the errors above: until then, %d more may fail", size-needed-failed)
 	}
 	if size-failed < needed {
 		verdict = Unfit
-		advice = fmt.Sprintf("fix the unfit nodes above: no candidate is active with fewer than %d fit nodes", needed)
+		advice = fmt.Sprintf("fix the errors above: no candidate is active with fewer than %d working nodes", needed)
 	}
 	d.check("number", verdict, found, advice)
 }

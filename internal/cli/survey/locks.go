@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/lease/naming"
@@ -42,6 +43,8 @@ type Quorum struct {
 	Answered int `json:"answered"`
 	// Held is the largest number of votes that one candidate has.
 	Held int `json:"held"`
+	// InQuarantine counts the nodes that have answered, but grant no new lease yet.
+	InQuarantine int `json:"inQuarantine"`
 }
 
 // Vote is the state of one lock on one node.
@@ -53,31 +56,35 @@ type Vote struct {
 	ExpiresInMs  int64   `json:"expiresInMs"`
 	LatencyMs    float64 `json:"latencyMs"`
 	FencingToken uint64  `json:"fencingToken"`
+	// QuarantineMs is the time until the node grants new leases. It is 0 if the node's quarantine
+	// is over, or if its uptime is unknown.
+	QuarantineMs int64 `json:"quarantineMs"`
 	// Error is the reason why the node has not answered.
 	Error string `json:"error,omitempty"`
 
 	owner string
 }
 
-// Lock reads the state of one lock from all nodes. It changes nothing.
-func (n *Nodes) Lock(ctx context.Context, names Names, lock string) Lock {
+// Lock reads the state of one lock from all nodes. It changes nothing. quarantine is that of the
+// candidates.
+func (n *Nodes) Lock(ctx context.Context, names Names, lock string, quarantine time.Duration) Lock {
 	l := Lock{Lock: plaintext.Escape(lock), Nodes: make([]Vote, len(n.nodes))}
 	n.each(func(i int, node *redisnode.Node) {
-		l.Nodes[i] = vote(ctx, node, names.keys(lock))
+		l.Nodes[i] = vote(ctx, node, names.keys(lock), quarantine)
 	})
 	l.count()
 	return l
 }
 
-func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys) Vote {
+func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quarantine time.Duration) Vote {
 	v := Vote{Node: node.Name()}
-	r, err := ask(ctx, node, redlock.Request{Op: redlock.OpProbe, Keys: keys})
+	r, err := ask(ctx, node, firstProbe(keys, quarantine))
 	if err != nil {
 		v.Error = err.Error()
 		return v
 	}
 	v.LatencyMs = float64(r.took().Microseconds()) / 1000
-	v.FencingToken = r.Fence
+	v.FencingToken, v.QuarantineMs = r.Fence, r.quarantineLeft(quarantine).Milliseconds()
 	if r.Outcome == redlock.Held {
 		v.owner, v.HeldBy, v.ExpiresInMs = r.Owner, ownerName(r.Owner), max(r.PTTL.Milliseconds(), 0)
 		if r.PTTL == redlock.NoExpiry {
@@ -105,6 +112,9 @@ func (l *Lock) count() {
 			continue
 		}
 		l.Quorum.Answered++
+		if v.QuarantineMs > 0 {
+			l.Quorum.InQuarantine++
+		}
 		counters = append(counters, v.FencingToken)
 		if v.owner == "" {
 			continue

@@ -71,6 +71,20 @@ type reply struct {
 
 func (r reply) took() time.Duration { return r.received - r.sent }
 
+// firstProbe is the request of a candidate that has just started. Its reply has the node's uptime.
+func firstProbe(keys redlock.Keys, quarantine time.Duration) redlock.Request {
+	return redlock.Request{Op: redlock.OpProbe, Keys: keys, Unseen: true, Quarantine: max(quarantine, time.Second)}
+}
+
+// quarantineLeft returns the time until the node grants a lease to a new candidate (rule 2). It
+// returns 0 if the uptime is unknown.
+func (r reply) quarantineLeft(quarantine time.Duration) time.Duration {
+	if quarantine == 0 || r.Uptime < 0 {
+		return 0
+	}
+	return max(0, quarantine+time.Second-r.Uptime)
+}
+
 // askTimeout bounds one request, including the time for connecting.
 const askTimeout = 5 * time.Second
 

@@ -154,7 +154,7 @@ var _ = Describe("podlease doctor", func() {
 		eventually(ctx, func(g Gomega) {
 			r := podlease(ctx, "doctor")
 			g.Expect(r.code).To(BeZero(), r.stdout+r.stderr)
-			g.Expect(r.stdout).To(HaveSuffix("verdict: fit\n"))
+			g.Expect(r.stdout).To(HaveSuffix("verdict: ok\n"))
 			g.Expect(r.stdout).NotTo(ContainSubstring("not checked"))
 		})
 	}, SpecTimeout(timeout))
