@@ -5,6 +5,8 @@ resources:
 - controller_validating_admission_policy_binding.yaml
 - leases_validating_admission_policy.yaml
 - leases_validating_admission_policy_binding.yaml
+- mode_validating_admission_policy.yaml
+- mode_validating_admission_policy_binding.yaml
 - required_validating_admission_policy.yaml
 - required_validating_admission_policy_binding.yaml
 - role_label_validating_admission_policy.yaml

@@ -50,6 +50,7 @@ func runStories(t *testing.T, admin kubernetes.Interface) {
 		"the refusal survives a rollback":                                       survivesRollback,
 		"an upgrade reuses the values of the first release":                     reusesFirstValues,
 		"a parent chart cannot create a Pod before the webhook":                 guardsParent,
+		"a parent chart cannot create a Pod whose mode an old webhook ignores":  guardsModesOfParent,
 		"an upgrade keeps the authority that the controller wrote":              keepsAuthority,
 		"an upgrade keeps the name and the volumes of running Redis Pods":       keepsStatefulSet,
 		"an upgrade cannot start a second set of Redis nodes":                   refusesRename,
@@ -69,8 +70,8 @@ func refusesUnguardedPods(i installation) {
 	i.Expect(err).NotTo(HaveOccurred())
 	i.install(chart)
 	i.helm("uninstall", "podlease")
-	i.Expect(i.policies()).To(ConsistOf("podlease-required", "podlease-sidecar", "podlease-leases",
-		"podlease-required", "podlease-sidecar", "podlease-leases", "podlease-redis-default"))
+	i.Expect(i.policies()).To(ConsistOf("podlease-required", "podlease-mode", "podlease-sidecar", "podlease-leases",
+		"podlease-required", "podlease-mode", "podlease-sidecar", "podlease-leases", "podlease-redis-default"))
 
 	i.refuses(podWith("true", ""), podWith("", "true"), podWith("yes", ""))
 	guarded, byHand := podWith("true", ""), podWith("", "")
@@ -80,9 +81,9 @@ func refusesUnguardedPods(i installation) {
 	i.Expect(kubetest.PatchPod(i.t.Context(), i.admin, running, `{"metadata":{"labels":{"a":"b"}}}`)).To(Succeed())
 	i.kubectl("delete", "pod", "--namespace=default", running.Name)
 
-	_, advice, _ := strings.Cut(i.create(podWith("true", "")).Error(), `"kubectl `)
-	i.kubectl(strings.Fields(strings.TrimSuffix(advice, `"`))...)
-	i.admits(podWith("true", ""))
+	i.guardsModes()
+	i.followAdvice(podWith("true", ""))
+	i.followAdvice(withMode(podWith("", "")))
 }
 
 func followsSelectors(i installation) {
@@ -106,7 +107,7 @@ func followsFailurePolicy(i installation) {
 	i.refuses(podWith("true", ""))
 	i.install(chart, "--set=webhook.failurePolicy=Ignore")
 	i.removeWebhook()
-	i.admits(podWith("true", ""))
+	i.admits(podWith("true", ""), withMode(podWith("", "")))
 	i.install(chart, "--reset-values")
 	i.removeWebhook()
 	i.refuses(podWith("true", ""))
@@ -134,8 +135,10 @@ func survivesRollback(i installation) {
 		i.helm("rollback", "podlease")
 		i.install(chart)
 		i.helm("rollback", "podlease")
+		i.removeWebhook()
+		i.guardsModes()
 		i.helm("uninstall", "podlease")
-		i.refuses(podWith("true", ""))
+		i.refuses(podWith("true", ""), withMode(podWith("", "")))
 	}
 }
 
@@ -264,7 +267,7 @@ func (i installation) removeAll() {
 	i.helm("uninstall", "podlease", "--ignore-not-found")
 	i.kubectl("delete", keptPolicies+",clusterrole,statefulset,service,poddisruptionbudget", "--wait=false",
 		"--selector=app.kubernetes.io/part-of=podlease")
-	i.admits(podWith("true", ""))
+	i.admits(withMode(podWith("true", "")))
 }
 
 func (i installation) create(pod *corev1.Pod) error {

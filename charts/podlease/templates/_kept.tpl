@@ -3,7 +3,7 @@
 {{- if and .Values.admissionPolicy.enabled (eq .Values.webhook.failurePolicy "Fail") }}true{{ end -}}
 {{- end -}}
 
-{{/* The condition with which a Pod opts out of the webhook and of the policy podlease-required. */}}
+{{/* The condition with which a Pod opts out of the webhook and of the policies podlease-required and podlease-mode. */}}
 {{- define "podlease.notDeclined" -}}
 - name: not-declined
   expression: >-
@@ -11,13 +11,30 @@
     object.metadata.?labels[?'podlease.io/inject'].orValue('') != 'false'
 {{- end -}}
 
-{{/* The conditions for a Pod that must not start without the sidecar. */}}
-{{- define "podlease.asksForSidecar" -}}
-- name: asks-for-the-sidecar
-  expression: >-
-    object.metadata.?annotations[?'podlease.io/inject'].hasValue() ||
-    object.metadata.?labels[?'podlease.io/inject'].hasValue()
-{{ include "podlease.notDeclined" . }}
+{{/* A Pod asks for the sidecar in one of these two ways, unless it declines. podsettings.Wanted has the same rule. */}}
+{{- define "podlease.hasInject" -}}
+object.metadata.?annotations[?'podlease.io/inject'].hasValue() ||
+object.metadata.?labels[?'podlease.io/inject'].hasValue()
+{{- end -}}
+
+{{- define "podlease.hasMode" -}}
+object.metadata.?annotations[?'podlease.io/mode'].hasValue()
+{{- end -}}
+
+{{/* Each webhook that injects writes podlease.io/status anew, and only one that knows modes names the mode there. */}}
+{{- define "podlease.modeApplied" -}}
+object.metadata.annotations[?'podlease.io/status'].orValue('').contains('"mode":"' + object.metadata.annotations['podlease.io/mode'] + '"')
+{{- end -}}
+
+{{/* The matchConstraints of a policy for the Pods that the webhook would get. */}}
+{{- define "podlease.newPods" -}}
+resourceRules:
+- apiGroups: [""]
+  apiVersions: [v1]
+  operations: [CREATE]
+  resources: [pods]
+namespaceSelector: {{ include "podlease.replaceableSelector" .Values.webhook.namespaceSelector }}
+objectSelector: {{ include "podlease.replaceableSelector" .Values.webhook.objectSelector }}
 {{- end -}}
 
 {{- define "podlease.hasSidecar" -}}

@@ -9,7 +9,12 @@ Without a cluster, as in `helm template`, there are no hooks: other tools would 
 {{- if and (not .Chart.IsRoot) (lookup "v1" "Namespace" "" "default") }}
 {{- $api := "admissionregistration.k8s.io/v1" }}
 {{- $refusing := lookup $api "ValidatingWebhookConfiguration" "" "podlease-installing" }}
-{{- $unguarded := not (or $refusing (lookup $api "MutatingWebhookConfiguration" "" "podlease")) }}
+{{- $guarded := lookup $api "MutatingWebhookConfiguration" "" "podlease" }}
+{{- if and $guarded (include "podlease.sidecarRequired" .) }}
+{{- /* Without this policy, the installed webhook may be one that knows no modes. */}}
+{{- $guarded = lookup $api "ValidatingAdmissionPolicy" "" "podlease-mode" }}
+{{- end }}
+{{- $unguarded := not (or $refusing $guarded) }}
 {{- if $unguarded }}
 apiVersion: {{ $api }}
 kind: ValidatingWebhookConfiguration
@@ -36,9 +41,16 @@ webhooks:
   namespaceSelector: {{ include "podlease.replaceableSelector" .Values.webhook.namespaceSelector }}
   objectSelector: {{ include "podlease.replaceableSelector" .Values.webhook.objectSelector }}
   matchConditions:
-  {{- include "podlease.asksForSidecar" . | nindent 2 }}
-  - name: lacks-the-sidecar
-    expression: "!{{ include "podlease.hasSidecar" . }}"
+  - name: asks-for-the-sidecar
+    expression: >-
+      {{ include "podlease.hasMode" . }} ||
+      {{- include "podlease.hasInject" . | nindent 6 }}
+  {{- include "podlease.notDeclined" . | nindent 2 }}
+  - name: lacks-the-sidecar-or-its-mode
+    expression: >-
+      !{{ include "podlease.hasSidecar" . }} ||
+      {{ include "podlease.hasMode" . }} &&
+      !{{ include "podlease.modeApplied" . }}
 {{- end }}
 {{- if or $unguarded $refusing }}
 ---

@@ -13,15 +13,12 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
-    resourceRules:
-    - apiGroups: [""]
-      apiVersions: [v1]
-      operations: [CREATE]
-      resources: [pods]
-    namespaceSelector: {{ include "podlease.replaceableSelector" .Values.webhook.namespaceSelector }}
-    objectSelector: {{ include "podlease.replaceableSelector" .Values.webhook.objectSelector }}
+    {{- include "podlease.newPods" . | nindent 4 }}
   matchConditions:
-  {{- include "podlease.asksForSidecar" . | nindent 2 }}
+  - name: asks-for-the-sidecar
+    expression: >-
+      {{- include "podlease.hasInject" . | nindent 6 }}
+  {{- include "podlease.notDeclined" . | nindent 2 }}
   validations:
   - expression: {{ include "podlease.hasSidecar" . }}
     reason: Forbidden

@@ -5,13 +5,13 @@ policy by one that matches nothing and is not kept. A later helm upgrade or the 
 */}}
 {{- $policies := list }}
 {{- if not .Values.admissionPolicy.enabled }}
-{{- range list "podlease-required" "podlease-sidecar" "podlease-leases" }}
+{{- range list "podlease-required" "podlease-mode" "podlease-sidecar" "podlease-leases" }}
 {{- if include "podlease.mayBeKept" (list $ "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" .) }}
 {{- $policies = append $policies . }}
 {{- end }}
 {{- end }}
 {{- else if not (include "podlease.sidecarRequired" .) }}
-{{- $policies = list "podlease-required" }}
+{{- $policies = list "podlease-required" "podlease-mode" }}
 {{- end }}
 {{- range $policies }}
 ---

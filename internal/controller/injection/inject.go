@@ -37,8 +37,8 @@ func Inject(pod *corev1.Pod, req podplan.Request, settings Settings) Result {
 	return i.run()
 }
 
-// ignored warns about podlease settings on a Pod without podlease.io/inject. It does not warn if
-// podlease.io/inject is "false", because the user then wants no sidecar.
+// ignored warns about podlease settings on a Pod that does not ask for the sidecar. It does not warn
+// if podlease.io/inject is "false", because the user then wants no sidecar.
 func ignored(m podsettings.Metadata, inst podsettings.Installation) []string {
 	if m.Annotations[annotations.Inject] != "" || m.Labels[annotations.Inject] != "" {
 		return nil
@@ -138,6 +138,7 @@ func (i *injector) addMetadata() {
 		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: i.settings.imageHasVersion(),
 		Pod: podview.NameOf(i.Pod), UnstableName: i.UnstableName, MeshBypass: i.meshBypass, Written: i.written,
 		Lock: i.Lock, Quorum: i.Set.Quorum, Fencing: i.Set.Fencing, App: i.AppName(), Verdicts: i.verdicts(),
+		Mode: i.Mode,
 	})
 	i.Pod.Annotations = with(i.Pod.Annotations, annotations.Status, string(raw))
 	i.Pod.Annotations = with(i.Pod.Annotations, annotations.Lock, i.Lock)

@@ -34,8 +34,11 @@ func (p *Plan) checkPod() {
 }
 
 func (p *Plan) refuse(path *field.Path, value any, reason string) {
-	p.Errors = append(p.Errors, field.Invalid(path, value,
-		fmt.Sprintf("does not work with %s: %q: %s", annotations.Inject, annotations.True, reason)))
+	wish := fmt.Sprintf("%s: %q", annotations.Inject, annotations.True)
+	if p.Mode != "" {
+		wish = p.Setting(annotations.Mode)
+	}
+	p.Errors = append(p.Errors, field.Invalid(path, value, fmt.Sprintf("does not work with %s: %s", wish, reason)))
 }
 
 func isWindows(spec *corev1.PodSpec) bool {

@@ -20,9 +20,9 @@ func (p *Plan) chooseCommand() {
 	}
 	p.checkNoHealth()
 	if l := p.App.Lifecycle; l != nil && l.PostStart != nil && len(p.Errors) == 0 {
-		p.Warn("%s: %q: on a standby, the postStart hook of container %s runs "+
+		p.Warn("%s: on a standby, the postStart hook of container %s runs "+
 			"before the command starts: the hook must work without the command, or the container ends",
-			annotations.OnLoss, annotations.OnLossExec, p.App.Name)
+			p.Setting(annotations.OnLoss), p.App.Name)
 	}
 }
 
@@ -57,10 +57,10 @@ func (p *Plan) missingCommand() *field.Error {
 		parts = "Entrypoint without its Cmd"
 	}
 	return field.Required(field.NewPath("spec", "containers").Key(p.App.Name).Child("command"), fmt.Sprintf(
-		`%s: %q runs the container's command under podlease, and podlease does not know the image's command: `+
+		`%s runs the container's command under podlease, and podlease does not know the image's command: `+
 			`add command: ["/path/of/the/program"], or the annotation %s: '["/path/of/the/program"]'; `+
 			"use the image's %s, which `crane config %s` or `docker image inspect` shows",
-		annotations.OnLoss, annotations.OnLossExec, annotations.Command, parts, p.App.Image))
+		p.Setting(annotations.OnLoss), annotations.Command, parts, p.App.Image))
 }
 
 // checkNoHealth refuses a health address. The app does not run on a standby, so the check would
@@ -68,7 +68,7 @@ func (p *Plan) missingCommand() *field.Error {
 func (p *Plan) checkNoHealth() {
 	if h := p.Set.AppHealth; h != annotations.Auto && h != annotations.Off {
 		p.invalid(annotations.AppHealth, h, fmt.Sprintf(
-			"does not work with %s: %q, because the app does not run on a standby: use %q or %q",
-			annotations.OnLoss, annotations.OnLossExec, annotations.Auto, annotations.Off))
+			"does not work with %s, because the app does not run on a standby: use %q or %q",
+			p.Setting(annotations.OnLoss), annotations.Auto, annotations.Off))
 	}
 }

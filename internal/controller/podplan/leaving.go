@@ -4,6 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -31,7 +32,8 @@ func (p *Plan) leaving(req Request) (l Leaving) {
 // ReplicaSetToRead returns the name of the ReplicaSet that WithReplicaSet needs, or an empty string.
 func ReplicaSetToRead(pod metav1.Object) string {
 	o := metav1.GetControllerOfNoCopy(pod)
-	if o == nil || !podview.IsKind(o, "apps", "ReplicaSet") || pod.GetAnnotations()[annotations.Forward] == "" {
+	if o == nil || !podview.IsKind(o, "apps", "ReplicaSet") ||
+		!podsettings.IsSet(pod.GetAnnotations(), annotations.Forward) {
 		return ""
 	}
 	return o.Name

@@ -18,8 +18,11 @@ import (
 // Outline is the part of a plan that needs no settings of the installation. A Pod that podlease
 // refuses has one too.
 type Outline struct {
-	// Pod is a copy of the Pod, whose forwarded ports have the app's own numbers.
+	// Pod is a copy of the Pod, whose forwarded ports have the app's own numbers. Its annotations
+	// include the defaults of its mode.
 	Pod *corev1.Pod
+	// Mode is empty if the Pod has none.
+	Mode string
 	// App is the container in Pod to which app-health and on-loss apply, or nil.
 	App *corev1.Container
 	// Exec means that the app runs under podlease exec, and Gated that only the active Pod is Ready.
@@ -27,19 +30,20 @@ type Outline struct {
 	// Routes is empty if podlease.io/forward is missing or wrong.
 	Routes []Route
 
-	guessed     bool
-	wrongRoutes error
+	modeDefaults map[string]string
+	guessed      bool
+	wrongRoutes  error
 }
 
 // OutlineOf reads a Pod, and does not change it.
 func OutlineOf(pod *corev1.Pod) Outline {
-	readiness := pod.Annotations[annotations.Readiness]
-	o := Outline{
-		Pod: pod.DeepCopy(), Exec: pod.Annotations[annotations.OnLoss] == annotations.OnLossExec,
-		Gated: readiness == annotations.ReadinessActive || readiness == annotations.ReadinessGate,
-	}
+	o := Outline{Pod: pod.DeepCopy()}
 	restoreNames(o.Pod)
 	o.App, o.guessed = appOf(o.Pod)
+	o.applyMode()
+	readiness := o.Pod.Annotations[annotations.Readiness]
+	o.Exec = o.Pod.Annotations[annotations.OnLoss] == annotations.OnLossExec
+	o.Gated = readiness == annotations.ReadinessActive || readiness == annotations.ReadinessGate
 	o.Routes, o.wrongRoutes = routesOf(o.Pod)
 	return o
 }
@@ -75,14 +79,22 @@ type Plan struct {
 // Resolve makes the plan for a Pod that asks for the sidecar.
 func Resolve(pod *corev1.Pod, req Request, inst podsettings.Installation) *Plan {
 	p := &Plan{Outline: OutlineOf(pod), RoleLabel: cmp.Or(inst.RoleLabel, annotations.Role)}
-	meta := podsettings.Metadata{Namespace: req.Namespace, Annotations: pod.Annotations, Labels: pod.Labels}
-	if p.Set, p.Warnings, p.Errors = podsettings.Parse(meta, inst); p.Set == nil {
-		return p
+	meta := podsettings.Metadata{Namespace: req.Namespace, Annotations: p.Pod.Annotations, Labels: pod.Labels}
+	if p.Set, p.Warnings, p.Errors = podsettings.Parse(meta, inst); p.Set != nil {
+		p.decide(req)
 	}
+	for n, err := range p.Errors {
+		p.Errors[n] = p.Blame(err, field.NewPath("metadata"))
+	}
+	return p
+}
+
+func (p *Plan) decide(req Request) {
 	p.chooseLock(req)
 	p.chooseRun(req)
 	p.checkApp()
 	p.checkPod()
+	p.checkServer()
 	p.checkRoutes()
 	if p.Exec && p.App != nil && len(p.Errors) == 0 {
 		p.chooseCommand()
@@ -90,7 +102,6 @@ func Resolve(pod *corev1.Pod, req Request, inst podsettings.Installation) *Plan 
 	p.OnDelete, p.FollowsProbes = p.onDelete(), p.followsProbes()
 	p.Grace, p.PreStop = p.grace(), slices.ContainsFunc(p.Pod.Spec.Containers, p.delaysItsEnd)
 	p.Leaving = p.leaving(req)
-	return p
 }
 
 // Explain adds a reason.

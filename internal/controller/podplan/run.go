@@ -24,7 +24,11 @@ func (p *Plan) chooseRun(req Request) {
 	case req.ScheduledAt == "" && req.CronJob != "":
 		p.Explain("no run ID: a user created the Job from its CronJob, so the work always runs")
 	case req.ScheduledAt == "":
-		refuse("only the Jobs of a CronJob have a scheduled time: use a CronJob, or remove the annotation")
+		otherwise := "remove the annotation"
+		if p.FromMode(annotations.RunID) {
+			otherwise = fmt.Sprintf("the mode %q", annotations.ModeWorker)
+		}
+		refuse("only the Jobs of a CronJob have a scheduled time: use a CronJob, or " + otherwise)
 	case err != nil:
 		refuse(fmt.Sprintf("the Job's annotation %s is %.40q: want a time such as 2026-01-31T12:00:00Z",
 			batchv1.CronJobScheduledTimestampAnnotation, req.ScheduledAt))

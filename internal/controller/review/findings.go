@@ -77,17 +77,16 @@ func (w Workload) reachesStandbys(c Cluster) []podplan.Finding {
 		direct := func(p corev1.ServicePort) bool { return w.mayReachApp(p) && !w.isForwarded(s, p) }
 		if w.selectedBy(s, c) && s.Spec.Selector[c.roleLabel()] == "" && s.Spec.ClusterIP != corev1.ClusterIPNone &&
 			slices.ContainsFunc(s.Spec.Ports, direct) {
-			out = append(out, standbysRefuse("Service "+s.Name, c)...)
+			out = append(out, w.standbysRefuse("Service "+s.Name, c)...)
 		}
 	}
 	return out
 }
 
-func standbysRefuse(service string, c Cluster) []podplan.Finding {
+func (w Workload) standbysRefuse(service string, c Cluster) []podplan.Finding {
 	return podplan.Found(podplan.ReachesStandbys,
 		fmt.Sprintf("its selector needs %s: %s", c.roleLabel(), annotations.RoleActive),
-		"with %s: %q, standbys are Ready but refuse the connections of %s",
-		annotations.OnLoss, annotations.OnLossExec, service)
+		"with %s, standbys are Ready but refuse the connections of %s", w.Setting(annotations.OnLoss), service)
 }
 
 // serviceHints says what the workload's Services need, for a caller that cannot see them. At the
@@ -99,7 +98,7 @@ func (w Workload) serviceHints(c Cluster) []podplan.Finding {
 	if !w.standbysAreReadyAndIdle() || !w.listens() {
 		return nil
 	}
-	return standbysRefuse("any Service that selects all Pods", c)
+	return w.standbysRefuse("any Service that selects all Pods", c)
 }
 
 // listens reports whether the app has a port.

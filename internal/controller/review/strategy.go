@@ -100,8 +100,8 @@ func (w Workload) trialGap(c Cluster) []podplan.Finding {
 		return nil
 	}
 	return podplan.Found(podplan.TrialGap, fmt.Sprintf("set spec.minReadySeconds: %d", trialSeconds),
-		"with %s: %q, a Service has no endpoint for up to %d s in each rollout, while podlease tries the new command "+
-			"and keeps the last old Pod", annotations.OnLoss, annotations.OnLossExec, trialSeconds)
+		"with %s, a Service has no endpoint for up to %d s in each rollout, while podlease tries the new command "+
+			"and keeps the last old Pod", w.Setting(annotations.OnLoss), trialSeconds)
 }
 
 // unavailable returns how many Pods may be unavailable during an update. With Recreate, this is all

@@ -113,7 +113,7 @@ func Check(w Workload, settings injection.Settings, services ...*corev1.Service)
 	result.Hints = podplan.Texts(w.serviceHints(cluster))
 	result.Hints = append(result.Hints, podplan.Texts(injection.MeshFindings(trial.Pod, services...))...)
 	if refused := cmp.Or(w.checkReadiness(), w.checkRun()); refused != nil {
-		result.Refusal = fmt.Errorf("podlease: %w", refused)
+		result.Refusal = fmt.Errorf("podlease: %w", w.Blame(refused, w.Path.Child("metadata")))
 	}
 	return result
 }
@@ -155,7 +155,7 @@ func (w Workload) healthWarnings() []string {
 // checkRun refuses a Job with several Pods that all have the same run ID, because only one of them
 // would do its part of the work.
 func (w Workload) checkRun() *field.Error {
-	run, spec := w.Template.Annotations[annotations.RunID], w.jobSpec
+	run, spec := w.Pod.Annotations[annotations.RunID], w.jobSpec
 	if run == "" || spec == nil || spec.CompletionMode != nil && *spec.CompletionMode == batchv1.IndexedCompletion {
 		return nil
 	}

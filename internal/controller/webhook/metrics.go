@@ -9,7 +9,7 @@ import (
 // Results of an admission request, as label values of the metrics.
 const (
 	ResultInjected = "injected"
-	ResultIgnored  = "ignored" // the Pod has no annotation podlease.io/inject
+	ResultIgnored  = "ignored" // the Pod does not ask for the sidecar
 	ResultRefused  = "refused" // the Pod is invalid
 	ResultError    = "error"   // an object is missing, or the API server does not answer
 )

@@ -7,6 +7,7 @@ const Prefix = "podlease.io/"
 
 // Keys that users write.
 const (
+	Mode          = Prefix + "mode"
 	Inject        = Prefix + "inject"
 	Lock          = Prefix + "lock"
 	Quorum        = Prefix + "quorum"
@@ -106,6 +107,11 @@ const (
 	Auto  = "auto"
 	Off   = "off"
 	None  = "none"
+
+	ModeWorker = "worker"
+	ModeServer = "server"
+	ModeAsk    = "ask"
+	ModeCron   = "cron"
 
 	ReadinessParticipating = "participating"
 	ReadinessActive        = "active"

@@ -13,14 +13,21 @@ All keys begin with ` + "`podlease.io/`" + `. Write them on the **Pod template**
 (` + "`spec.template.metadata.annotations`" + `), not on the Deployment itself. Values are strings: write
 ` + "`\"true\"`, not `true`" + `. Write durations like ` + "`10s`, `500ms` or `1m30s`" + `.
 
-The webhook refuses a wrong value, and warns about an unknown key. Without ` + "`podlease.io/inject`" + `,
-the other keys have no effect.
+The webhook refuses a wrong value, and warns about an unknown key. Without ` + "`podlease.io/mode`" + ` or
+` + "`podlease.io/inject`" + `, the other keys have no effect.
 `
 
 // codeQuote matches a single quote, except for an apostrophe inside a word.
 var codeQuote = regexp.MustCompile(`\B'|'\B`)
 
-// settingsNotes has single quotes where the documentation has backquotes.
+// The notes have single quotes where the documentation has backquotes.
+const modeNotes = `
+An annotation of your own overrides the mode's default. The webhook writes the defaults on the Pod.
+
+'PORTS' are the named TCP ports of the app container, except those for metrics: a name that contains
+'metric', or the word 'prom', 'prometheus', 'exporter', 'telemetry', 'monitor' or 'monitoring'.
+`
+
 const settingsNotes = `
 ### The default lock name
 
@@ -87,6 +94,8 @@ A container's own 'command' has priority. Check the value when you update the im
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(documentHead)
+	modeTable(&b)
+	b.WriteString(codeQuote.ReplaceAllString(modeNotes, "`"))
 	section(&b, "Settings", "podlease reads these when Kubernetes creates the Pod.", User)
 	b.WriteString(codeQuote.ReplaceAllString(settingsNotes, "`"))
 	section(&b, "Live settings", "You can also change these on a running Pod, for example with\n"+
@@ -107,6 +116,19 @@ func section(b *strings.Builder, title, about string, author Author) {
 		if k.Author == author {
 			_, _ = fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", k.Name, k.defaultText(), k.allowed(), k.Meaning)
 		}
+	}
+}
+
+func modeTable(b *strings.Builder) {
+	b.WriteString("\n## Modes\n\n| `podlease.io/mode` | result | defaults |\n| --- | --- | --- |\n")
+	for _, m := range modes {
+		var defaults []string
+		for _, k := range table {
+			if value, ok := m.defaults[k.Name]; ok {
+				defaults = append(defaults, fmt.Sprintf("`%s: %s`", k.Short(), value))
+			}
+		}
+		_, _ = fmt.Fprintf(b, "| `%s` | %s | %s |\n", m.Name, m.Wish, strings.Join(defaults, ", "))
 	}
 }
 

@@ -80,15 +80,19 @@ func (s *Set) Flags() []string {
 	return out
 }
 
-// Wanted reports whether a Pod asks for the sidecar, with an annotation or a label. If one of them
-// is "false", the Pod gets no sidecar. Any other value than "true" and "false" is an error.
+// Wanted reports whether a Pod asks for the sidecar: with a mode, or with podlease.io/inject as an
+// annotation or a label. If one of these two is "false", the Pod gets no sidecar. Any value that is
+// not allowed is an error. The chart repeats this rule for the API server, in _kept.tpl.
 func Wanted(m Metadata) (bool, field.ErrorList) {
 	key := mustFind(annotations.Inject)
 	var errs field.ErrorList
 	if m.Annotations[annotations.Inject] == annotations.False || m.Labels[annotations.Inject] == annotations.False {
 		return false, nil
 	}
-	wanted := false
+	mode, wanted := m.Annotations[annotations.Mode]
+	if names := modeNames(); wanted && !slices.Contains(names, mode) {
+		errs = append(errs, field.NotSupported(m.at(annotations.Mode), shorten(mode), names))
+	}
 	for _, at := range []struct {
 		where  string
 		values map[string]string
@@ -106,7 +110,8 @@ func Wanted(m Metadata) (bool, field.ErrorList) {
 }
 
 // Parse checks the metadata of a Pod that asks for the sidecar, and returns its settings and
-// warnings. If there are errors, the set is incomplete or nil.
+// warnings. The annotations must already have the [ModeDefaults]. If there are errors, the set is
+// incomplete or nil.
 func Parse(m Metadata, inst Installation) (*Set, []string, field.ErrorList) {
 	p := parser{Metadata: m, inst: inst, values: map[string]string{}}
 	p.collect()
@@ -128,7 +133,8 @@ func Ignored(m Metadata, inst Installation) []string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(m.Annotations)) {
 		if k, ok := Find(name); ok && k.Author != Podlease && name != annotations.Inject {
-			out = append(out, fmt.Sprintf("%s does nothing without %s: \"true\"", name, annotations.Inject))
+			out = append(out, fmt.Sprintf("%s does nothing without %s: \"true\" or %s",
+				name, annotations.Inject, annotations.Mode))
 		}
 	}
 	return append(out, Unknown(m, inst)...)

@@ -308,7 +308,7 @@ func TestIgnoredWithoutInject(t *testing.T) {
 		annotations.Lock: "shop/x", annotations.Prefix + "injetc": "true", annotations.Status: "{}",
 	}}
 	got := strings.Join(podsettings.Ignored(m, installation), "\n")
-	want := "podlease.io/lock does nothing without podlease.io/inject: \"true\"\n" +
+	want := "podlease.io/lock does nothing without podlease.io/inject: \"true\" or podlease.io/mode\n" +
 		"annotation podlease.io/injetc is not known to podlease: did you mean podlease.io/inject?"
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -15,9 +15,14 @@ const (
 // table is the source of the validation, the documentation and the chart's schema.
 var table = []Key{
 	{
+		Name: annotations.Mode, Author: User, Default: "–",
+		Meaning: "Injects the sidecar, with the [defaults](#modes) for one kind of workload.",
+		Values:  modeNames(),
+	},
+	{
 		Name: annotations.Inject, Author: User, Label: true, Default: "–",
-		Meaning: "`\"true\"` injects the sidecar. You can also set it as a label. If either is `\"false\"`, " +
-			"the Pod gets no sidecar.",
+		Meaning: "`\"true\"` injects the sidecar without a mode. You can also set it as a label. " +
+			"If either is `\"false\"`, the Pod gets no sidecar, even with a mode.",
 		Values: []string{annotations.True, annotations.False},
 	},
 	{

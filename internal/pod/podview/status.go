@@ -18,6 +18,8 @@ type Status struct {
 	Lock    string `json:"lock"`
 	Quorum  string `json:"quorum"`
 	Fencing string `json:"fencing"`
+	// Mode is the mode that the webhook has applied. The policy podlease-mode looks for it.
+	Mode string `json:"mode,omitempty"`
 	// App is the name of the app container.
 	App string `json:"app"`
 	// Verdicts is empty if the sidecar needs none.

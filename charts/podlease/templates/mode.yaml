@@ -1,0 +1,41 @@
+{{- include "podlease.upgradeValues" . -}}
+{{- if include "podlease.sidecarRequired" . }}
+{{- $keep := include "podlease.keep" true | fromYaml }}
+# Refuses a new Pod whose mode no webhook has applied. An older webhook ignores the mode, even if it adds the
+# sidecar. This rule is not in podlease-required, because a rollback replaces that policy.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: podlease-mode
+  labels:
+    {{- include "podlease.labels" . | nindent 4 }}
+  {{- include "podlease.annotations" (list . $keep) }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    {{- include "podlease.newPods" . | nindent 4 }}
+  matchConditions:
+  - name: has-a-mode
+    expression: {{ include "podlease.hasMode" . }}
+  {{- include "podlease.notDeclined" . | nindent 2 }}
+  validations:
+  - expression: >-
+      {{ include "podlease.hasSidecar" . }} &&
+      {{ include "podlease.modeApplied" . }}
+    reason: Forbidden
+    message: >-
+      the Pod has podlease.io/mode, but no webhook applied the mode, so it could work beside the active Pod:
+      install podlease again in a version that has modes, or replace the mode by the annotations that it sets, or
+      allow all such Pods with "kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy podlease-mode"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: podlease-mode
+  labels:
+    {{- include "podlease.labels" . | nindent 4 }}
+  {{- include "podlease.annotations" (list . $keep) }}
+spec:
+  policyName: podlease-mode
+  validationActions: [Deny]
+{{- end }}

@@ -1,0 +1,36 @@
+# Refuses a new Pod whose mode no webhook has applied. An older webhook ignores the mode, even if it adds the
+# sidecar. This rule is not in podlease-required, because a rollback replaces that policy.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: podlease-mode
+  labels:
+    app.kubernetes.io/instance: podlease
+    app.kubernetes.io/name: podlease
+    app.kubernetes.io/part-of: podlease
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+    namespaceSelector: {"matchExpressions":[]}
+    objectSelector: {"matchExpressions":[]}
+  matchConditions:
+  - name: has-a-mode
+    expression: object.metadata.?annotations[?'podlease.io/mode'].hasValue()
+  - name: not-declined
+    expression: >-
+      object.metadata.?annotations[?'podlease.io/inject'].orValue('') != 'false' &&
+      object.metadata.?labels[?'podlease.io/inject'].orValue('') != 'false'
+  validations:
+  - expression: >-
+      object.spec.?initContainers.orValue([]).exists(c, c.name == 'podlease') &&
+      object.metadata.annotations[?'podlease.io/status'].orValue('').contains('"mode":"' + object.metadata.annotations['podlease.io/mode'] + '"')
+    reason: Forbidden
+    message: >-
+      the Pod has podlease.io/mode, but no webhook applied the mode, so it could work beside the active Pod:
+      install podlease again in a version that has modes, or replace the mode by the annotations that it sets, or
+      allow all such Pods with "kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy podlease-mode"

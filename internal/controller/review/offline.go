@@ -1,0 +1,20 @@
+package review
+
+import (
+	"time"
+
+	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+// CheckOffline is [Check] for a caller that does not know the controller's settings. It allows all
+// that an installation can allow, so each refusal is certain.
+func CheckOffline(w Workload, c Cluster) Result {
+	return Check(w, injection.Settings{
+		Installation: podsettings.Installation{
+			RoleLabel: c.RoleLabel, CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
+		},
+		KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool",
+		Quorums: map[string]injection.Quorum{podsettings.QuorumOf(w.Template.Annotations): {Nodes: []string{"redis"}}},
+	}, c.Services...)
+}

@@ -1,0 +1,76 @@
+package podsettings
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// Mode is a value of podlease.io/mode. It is only a list of defaults for other annotations.
+type Mode struct {
+	Name string
+	// Wish says what the user wants, for people.
+	Wish string
+
+	defaults map[string]string
+}
+
+// appPorts stands for the ports that the caller of [ModeDefaults] has found.
+const appPorts = "PORTS"
+
+var modes = []Mode{
+	{annotations.ModeWorker, "the app runs in one Pod at a time", map[string]string{
+		annotations.OnLoss: annotations.OnLossExec,
+	}},
+	{annotations.ModeServer, "the app runs in one Pod at a time, and all clients reach it", map[string]string{
+		annotations.OnLoss: annotations.OnLossExec, annotations.Forward: appPorts,
+	}},
+	{annotations.ModeAsk, "all replicas serve, and the app asks before its one task", map[string]string{
+		annotations.Readiness: annotations.None,
+	}},
+	{annotations.ModeCron, "each scheduled run succeeds once", map[string]string{
+		annotations.OnLoss: annotations.OnLossExec, annotations.RunID: annotations.RunIDSchedule,
+	}},
+}
+
+// Modes returns all modes in the order of the documentation.
+func Modes() []Mode { return slices.Clone(modes) }
+
+func modeNames() (names []string) {
+	for _, m := range modes {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+// ModeDefaults returns the defaults of the mode in a Pod's annotations, by key. It returns none
+// without a valid mode. ports are the names of the app's ports that clients use.
+func ModeDefaults(given map[string]string, ports ...string) map[string]string {
+	n := slices.IndexFunc(modes, func(m Mode) bool { return m.Name == given[annotations.Mode] })
+	if n < 0 {
+		return nil
+	}
+	defaults := maps.Clone(modes[n].defaults)
+	if defaults[annotations.Forward] == appPorts {
+		defaults[annotations.Forward] = strings.Join(ports, ",")
+	}
+	return defaults
+}
+
+// IsSet reports whether a Pod's annotations set a key, by themselves or through their mode.
+func IsSet(given map[string]string, key string) bool {
+	_, byMode := ModeDefaults(given)[key]
+	return byMode || given[key] != ""
+}
+
+// metricsWords mark the name of a port for metrics.
+var metricsWords = []string{"prom", "prometheus", "exporter", "telemetry", "monitor", "monitoring"}
+
+// IsMetricsPort reports whether the name of a port says that it serves metrics. Through the
+// forwarder, such a port would show the active Pod's figures for all Pods.
+func IsMetricsPort(name string) bool {
+	return strings.Contains(name, "metric") ||
+		slices.ContainsFunc(strings.Split(name, "-"), func(word string) bool { return slices.Contains(metricsWords, word) })
+}
