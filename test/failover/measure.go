@@ -141,14 +141,9 @@ func (r *run) kill(ctx context.Context, last bool) {
 	if !last {
 		affected = affected[1:]
 	}
-	for _, w := range affected {
-		r.moveToDyingNode(ctx, w)
-	}
+	r.moveToDyingNode(ctx, affected)
 	r.awaitPods(ctx)
 	sleep(ctx, 5*time.Second) // so that the new standbys have seen their holders
-	for _, w := range affected {
-		r.await(ctx, w.Name+" to work on "+r.dying, func() bool { return r.journal.worksOn(w.Name, r.dying) })
-	}
 	r.note("%s dies", r.dying)
 	r.command(ctx, nil, r.cluster, "partition", r.dying)
 	for _, w := range slices.Backward(affected) { // the fastest first, before it can begin another term
@@ -159,14 +154,16 @@ func (r *run) kill(ctx context.Context, last bool) {
 	r.kubectl(ctx, "wait", "--for=condition=Ready", "node/"+r.dying, "--timeout=2m")
 }
 
-func (r *run) moveToDyingNode(ctx context.Context, w *workload) {
-	if last := r.journal.last(w.Name); last.node != r.dying {
-		if w.Kind == alone {
-			r.kubectl(ctx, "cordon", r.surviving)
-			defer r.kubectl(ctx, "uncordon", r.surviving)
+// moveToDyingNode cordons the other node meanwhile, because a new Pod there could win the election.
+func (r *run) moveToDyingNode(ctx context.Context, workloads []*workload) {
+	r.kubectl(ctx, "cordon", r.surviving)
+	for _, w := range workloads {
+		if last := r.journal.last(w.Name); last.node != r.dying {
+			r.kubectl(ctx, "--namespace", namespace, "delete", "pod", last.pod)
 		}
-		r.kubectl(ctx, "--namespace", namespace, "delete", "pod", last.pod)
+		r.await(ctx, w.Name+" to work on "+r.dying, func() bool { return r.journal.worksOn(w.Name, r.dying) })
 	}
+	r.kubectl(ctx, "uncordon", r.surviving)
 }
 
 func (r *run) note(format string, args ...any) {
