@@ -152,6 +152,7 @@ func (r *run) kill(ctx context.Context, last bool) {
 	}
 	r.command(ctx, nil, r.cluster, "heal", r.dying)
 	r.kubectl(ctx, "wait", "--for=condition=Ready", "node/"+r.dying, "--timeout=2m")
+	sleep(ctx, 10*time.Second) // client-go's former leader may work until it has noticed its loss
 }
 
 // moveToDyingNode cordons the other node meanwhile, because a new Pod there could win the election.
