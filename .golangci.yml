@@ -442,6 +442,8 @@ linters:
             - github.com/podlease/podlease/internal/base/boottime$
             - github.com/podlease/podlease/internal/cli$
             - github.com/podlease/podlease/internal/cli/
+            - github.com/podlease/podlease/internal/controller/review$
+            - github.com/podlease/podlease/internal/pod/podsettings$
             - github.com/podlease/podlease/internal/exec/
             - github.com/podlease/podlease/internal/cmdline/exit$
             - github.com/podlease/podlease/internal/lease/naming$
@@ -507,6 +509,28 @@ linters:
             - github.com/podlease/podlease/internal/pod/sidecarclient$
             - github.com/podlease/podlease/pkg/election$
             - k8s.io
+        adopt:
+          list-mode: strict
+          files: ["**/internal/cli/adopt/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/base/signals$
+            - github.com/podlease/podlease/internal/controller/injection$
+            - github.com/podlease/podlease/internal/controller/podplan$
+            - github.com/podlease/podlease/internal/controller/review$
+            - github.com/podlease/podlease/internal/pod/annotations$
+            - github.com/podlease/podlease/internal/pod/podsettings$
+            - github.com/podlease/podlease/internal/pod/podview$
+            - github.com/evanphx/json-patch/v5
+            - k8s.io/api
+        imageconfig:
+          list-mode: strict
+          files: ["**/internal/cli/imageconfig/*.go", "!$test"]
+          allow: [$gostd, github.com/podlease/podlease/internal/cli/adopt$, github.com/google/go-containerregistry]
+        manifest:
+          list-mode: strict
+          files: ["**/internal/cli/manifest/*.go", "!$test"]
+          allow: [$gostd, github.com/podlease/podlease/internal/base/plaintext$, k8s.io/api, sigs.k8s.io/yaml]
         installation:
           list-mode: strict
           files: ["**/internal/cli/installation/*.go", "!$test"]

@@ -15,13 +15,19 @@ var wrongCommandLines = map[string]struct {
 	args, env []string
 	want      []string
 }{
-	"command":          {args: []string{"demos"}, want: []string{`"demos"`, "did you mean demo?"}},
-	"command and flag": {args: []string{"statsu", "--redis=a:1"}, want: []string{`"statsu"`, "did you mean status?"}},
-	"no such command":  {args: []string{"frobnicate"}, want: []string{`"frobnicate"`, "podlease --help"}},
-	"flag":             {args: []string{"demo", "--tll=3s"}, want: []string{"--tll"}},
-	"argument":         {args: []string{"demo", "now"}, want: []string{`"now"`}},
-	"value":            {args: []string{"demo", "--ttl=soon"}, want: []string{"--ttl", `"soon"`, "500ms to 30s"}},
-	"range":            {args: []string{"demo", "--ttl=31s"}, want: []string{"--ttl", `"31s"`, "500ms to 30s"}},
+	"command":           {args: []string{"demos"}, want: []string{`"demos"`, "did you mean demo?"}},
+	"adopt, nothing":    {args: []string{"adopt"}, want: []string{"KIND/NAME", "--filename"}},
+	"adopt, kind":       {args: []string{"adopt", "pod/orders"}, want: []string{`"pod/orders"`, "statefulset"}},
+	"adopt, no cluster": {args: []string{"adopt", "deploy", "orders"}, want: []string{"--kubeconfig", "--filename"}},
+	"adopt, mode":       {args: []string{"adopt", "--mode=one"}, want: []string{"--mode", `"one"`, "worker, server"}},
+	"adopt, command":    {args: []string{"adopt", "--command=a && b"}, want: []string{"--command", `"a && b"`, "JSON"}},
+	"adopt, no file":    {args: []string{"adopt", "-f", "/there/is/none"}, want: []string{"--filename", "/there/is/none"}},
+	"command and flag":  {args: []string{"statsu", "--redis=a:1"}, want: []string{`"statsu"`, "did you mean status?"}},
+	"no such command":   {args: []string{"frobnicate"}, want: []string{`"frobnicate"`, "podlease --help"}},
+	"flag":              {args: []string{"demo", "--tll=3s"}, want: []string{"--tll"}},
+	"argument":          {args: []string{"demo", "now"}, want: []string{`"now"`}},
+	"value":             {args: []string{"demo", "--ttl=soon"}, want: []string{"--ttl", `"soon"`, "500ms to 30s"}},
+	"range":             {args: []string{"demo", "--ttl=31s"}, want: []string{"--ttl", `"31s"`, "500ms to 30s"}},
 	"interval": {
 		args: []string{"demo", "--interval=1ms"}, want: []string{"--interval", `"1ms"`, "at least 100ms"},
 	},

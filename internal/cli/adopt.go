@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/podlease/podlease/internal/cli/adopt"
+	"github.com/podlease/podlease/internal/cli/imageconfig"
+	"github.com/podlease/podlease/internal/cmdline/exit"
+	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+const adoptAbout = `Shows how a workload begins to use podlease: the annotations to add, what would go wrong, and
+the steps in a safe order. The command changes nothing.
+
+KIND is deployment, statefulset, daemonset, cronjob or job. The command reads the workload, its
+Services, volumes, autoscaler and NetworkPolicies from the cluster, or with --filename from a
+manifest. If the app's container has no command, it reads the entrypoint and the stop signal from
+the image's registry, with the credentials of docker login.
+
+Exit codes:
+  0  success
+  1  you must solve a problem first, so there are no steps; or another error
+  2  wrong settings`
+
+// registryTimeout bounds all requests to an image's registry together.
+const registryTimeout = 20 * time.Second
+
+type adoptOptions struct {
+	clusterOptions
+	wish                           adopt.Wish
+	filename, output, mode, method string
+}
+
+func (t *tool) adoptCommand() *cobra.Command {
+	var opt adoptOptions
+	c := t.command(&cobra.Command{
+		Use: "adopt [flags] [KIND/NAME]", Short: "show the annotations and the safe steps for an existing workload",
+		Long: adoptAbout, Args: cobra.ArbitraryArgs,
+		Example: t.examples(
+			[2]string{"adopt deployment/orders", "a workload of the current namespace"},
+			[2]string{"adopt deployment/shop --mode ask", "say what you want"},
+			[2]string{"adopt -f orders.yaml", "without a cluster"},
+			[2]string{"adopt -f - deployment/operator", "one of the workloads that helm template prints"},
+		),
+	}, func(flags *settings.Flags) action {
+		opt.addFlags(flags)
+		return func(ctx context.Context, args []string) error { return t.adopt(ctx, flags, &opt, args) }
+	})
+	return t.completeNamespaces(c, &opt.clusterOptions)
+}
+
+func (o *adoptOptions) addFlags(f *settings.Flags) {
+	modes := []string{annotations.Auto}
+	for _, m := range podsettings.Modes() {
+		modes = append(modes, m.Name)
+	}
+	f.Enum(&o.mode, annotations.Auto, modes, settings.Flag{
+		Name: "mode", Usage: "the value of podlease.io/mode; auto chooses the likeliest, and says why",
+	})
+	f.String(&o.filename, "", settings.Flag{
+		Name: "filename", Short: "f", Usage: "read this manifest instead of a cluster",
+		Allowed: `a file with YAML documents or JSON, or "-" for standard input`,
+	})
+	f.String(&o.Namespace, "", settings.Flag{
+		Name: "namespace", Short: "n", Usage: "the namespace of the workload", Allowed: "the name of a namespace",
+		Default: "the manifest's, else the context's",
+	})
+	f.String(&o.wish.Container, "", settings.Flag{
+		Name: "container", Short: "c", Usage: "the container of the app", Default: "the likeliest",
+		Allowed: "the name of one of the Pod's containers",
+	})
+	f.String(&o.wish.Command, "", settings.Flag{
+		Name: "command", Usage: "the command of a container that has none; the registry is then not asked",
+		Default: "the image's", Allowed: `a JSON array of strings, such as ["/app","--port=80"], or plain words`,
+	})
+	f.Enum(&o.method, string(adopt.Auto), []string{string(adopt.Auto), string(adopt.Recreate), string(adopt.Rolling)},
+		settings.Flag{
+			Name: "first-rollout", Usage: "recreate ends all old Pods first, and rolling lets them work beside the " +
+				"active one; auto keeps a worker's Pods apart, and a server's strategy",
+		})
+	o.addConnectionFlags(f)
+	addOutputFlag(f, &o.output)
+}
+
+func (t *tool) adopt(ctx context.Context, flags *settings.Flags, o *adoptOptions, args []string) error {
+	if key, _ := podsettings.Find(annotations.Command); o.wish.Command != "" && key.Check(o.wish.Command) != nil {
+		return flags.Reject("command", o.wish.Command, flags.Allowed("command"))
+	}
+	if o.wish.FirstRollout = adopt.Rollout(o.method); o.mode != annotations.Auto {
+		o.wish.Mode = o.mode
+	}
+	facts, err := o.facts(ctx, flags, args)
+	if err != nil {
+		return err
+	}
+	if image, architectures := adopt.ImageToRead(facts, o.wish); image != "" {
+		facts.Image, facts.ImageError = readImage(ctx, registryTimeout, image, architectures)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	plan := adopt.Decide(facts, o.wish)
+	if err := write(t.Stdout, o.output, adoption{plan}); err != nil {
+		return err
+	}
+	if len(plan.Blockers) > 0 {
+		return exit.Code(exit.Other)
+	}
+	return nil
+}
+
+func readImage(
+	ctx context.Context, limit time.Duration, image string, architectures []string,
+) ([]adopt.ImageConfig, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the registry has not answered within %v", limit))
+	defer cancel()
+	return until(ctx, func() ([]adopt.ImageConfig, error) { return imageconfig.Read(ctx, image, architectures) })
+}
+
+// until stops waiting for a call that no context can interrupt: a read from a pipe, or a helper
+// program for credentials. The call then ends with the process.
+func until[T any](ctx context.Context, call func() (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := call()
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		if ctx.Err() == nil {
+			return r.value, r.err
+		}
+	case <-ctx.Done():
+	}
+	var none T
+	return none, context.Cause(ctx)
+}

@@ -1,0 +1,204 @@
+// Package adopt decides how an existing workload begins to use podlease: which annotations it needs,
+// in which order to change it, and what would go wrong. Its functions are pure.
+package adopt
+
+import (
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+// Facts are what a cluster or a manifest says.
+type Facts struct {
+	// Workload is of a kind that [review.AsWorkload] knows.
+	Workload metav1.Object
+	// Beside are the other objects of the workload's namespace.
+	Beside []metav1.Object
+	// Unread says which kinds are missing from Beside, and why.
+	Unread []error
+	// Minor is the minor version of Kubernetes, or 0.
+	Minor int
+	// KubectlFlags select the cluster and the namespace in each command.
+	KubectlFlags []string
+	// Image has the configurations of the image that [ImageToRead] names. If it is empty,
+	// ImageError says why.
+	Image      []ImageConfig
+	ImageError error
+}
+
+// Wish has the user's own choices. Decide chooses what is empty.
+type Wish struct {
+	Mode, Container string
+	// Command is a value of podlease.io/command.
+	Command      string
+	FirstRollout Rollout
+}
+
+// Plan is the result of podlease adopt.
+type Plan struct {
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	// Mode is empty if the workload uses podlease without one.
+	Mode         string        `json:"mode"`
+	Why          string        `json:"why"`
+	Alternatives []Alternative `json:"alternatives"`
+	// Annotations are those to add to the Pod template, and Patch is a merge patch that adds them.
+	Annotations map[string]string `json:"annotations"`
+	Patch       Tree              `json:"patch"`
+	// Blockers are problems that the user must solve first. A plan with blockers has no steps.
+	Blockers []string `json:"blockers"`
+	Warnings []string `json:"warnings"`
+	Steps    []Step   `json:"steps"`
+}
+
+// planner makes one plan.
+type planner struct {
+	Facts
+	Plan
+	wish Wish
+
+	// today is the workload as it is, with the app container that the plan chooses.
+	today    review.Workload
+	shape    shape
+	services []*corev1.Service // that select the Pods today
+	clients  []link
+	reach    reach
+
+	// future has the workload and its Services after the steps so far.
+	future map[target]metav1.Object
+}
+
+// Decide makes the plan for a workload.
+func Decide(facts Facts, wish Wish) Plan {
+	p := begin(facts, wish)
+	p.chooseCommand()
+	p.Patch = p.annotationPatch()
+	if !p.usesPodlease() {
+		p.checkShape()
+		p.planSteps()
+		p.warnAboutSurroundings()
+	} else if len(p.Annotations) > 0 {
+		p.annotate("Add the annotations.")
+	}
+	p.askWebhook()
+	if len(p.Blockers) > 0 {
+		p.Steps = []Step{}
+	}
+	return p.Plan
+}
+
+// begin makes the choices that do not depend on the image.
+func begin(facts Facts, wish Wish) *planner {
+	p := &planner{Facts: facts, wish: wish, shape: shapeOf(facts.Workload)}
+	p.today, _ = review.AsWorkload(facts.Workload)
+	p.Plan = Plan{
+		Kind: p.today.Kind, Namespace: p.today.Namespace, Name: p.today.Name, Annotations: map[string]string{},
+		Alternatives: []Alternative{}, Blockers: []string{}, Warnings: []string{}, Steps: []Step{},
+	}
+	p.services = p.today.Services(review.Cluster{Services: all[*corev1.Service](facts.Beside)})
+	p.future = map[target]metav1.Object{p.workload(): facts.Workload}
+	for _, s := range p.services {
+		p.future[serviceTarget(s)] = s
+	}
+	if p.usesPodlease() {
+		p.keepMode()
+		return p
+	}
+	p.chooseApp()
+	p.clients = p.findClients()
+	p.chooseMode()
+	p.chooseReach()
+	return p
+}
+
+// usesPodlease reports whether the Pods have a mode, or a wrapper that obeys the lease. Pods that
+// only have the sidecar work beside the active one, so they need the same steps as those without.
+func (p *planner) usesPodlease() bool {
+	template := p.today.Template
+	wanted, _ := podsettings.Wanted(podsettings.Metadata{Annotations: template.Annotations, Labels: template.Labels})
+	return wanted && (p.today.Mode != "" || p.today.Exec)
+}
+
+// stopsStandbys reports whether the app will run only in the active Pod.
+func (p *planner) stopsStandbys() bool {
+	if p.usesPodlease() {
+		return p.today.Exec
+	}
+	return p.Mode != annotations.ModeAsk
+}
+
+func (p *planner) set(key, value string) {
+	if p.today.Template.Annotations[key] != value {
+		p.Annotations[key] = value
+	}
+}
+
+// askWebhook runs the webhook's checks on the workload and its Services as the steps leave them.
+func (p *planner) askWebhook() {
+	w, _ := review.AsWorkload(p.withNamespace(p.future[p.workload()]))
+	var services []*corev1.Service
+	for _, s := range p.services {
+		if future, ok := p.withNamespace(p.future[serviceTarget(s)]).(*corev1.Service); ok {
+			services = append(services, future)
+		}
+	}
+	result := review.CheckOffline(w, review.Cluster{Minor: p.Minor, Services: services})
+	switch {
+	case result.Refusal != nil && p.lacksCommand(): // chooseCommand has said what to do
+	case result.Refusal != nil:
+		p.block("the webhook would refuse the workload: %v", result.Refusal)
+	case result.Pod == nil:
+		p.block("%s: %q keeps podlease out: remove it from the Pod template", annotations.Inject, annotations.False)
+	case p.stopsStandbys() && !w.Exec:
+		p.block("%s overrides the mode, so the app would run in every Pod: remove it from the Pod template",
+			w.Setting(annotations.OnLoss))
+	default:
+		p.Warnings = append(p.Warnings, podplan.Texts(injection.MeshFindings(result.Pod, services...))...)
+	}
+	p.Warnings = append(p.Warnings, result.Warnings...)
+}
+
+// withNamespace returns a copy in the likeliest namespace, if a manifest names none. The name of a
+// lock needs one.
+func (p *planner) withNamespace(o metav1.Object) metav1.Object {
+	object, ok := o.(runtime.Object)
+	if !ok || o.GetNamespace() != "" {
+		return o
+	}
+	namespace, _, _ := strings.Cut(p.today.Template.Annotations[annotations.Lock], "/")
+	if len(validation.IsDNS1123Label(namespace)) > 0 {
+		namespace = metav1.NamespaceDefault
+	}
+	o, _ = object.DeepCopyObject().(metav1.Object)
+	o.SetNamespace(namespace)
+	return o
+}
+
+func (p *planner) warn(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (p *planner) block(format string, args ...any) {
+	p.Blockers = append(p.Blockers, fmt.Sprintf(format, args...))
+}
+
+// all returns the objects of one type.
+func all[T metav1.Object](objects []metav1.Object) (found []T) {
+	for _, o := range objects {
+		if object, ok := o.(T); ok {
+			found = append(found, object)
+		}
+	}
+	return found
+}

@@ -1,0 +1,277 @@
+package adopt
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// reach is how clients find the active Pod.
+type reach int
+
+const (
+	anyPod      reach = iota // there are no clients, or all Pods serve
+	byForwarder              // each Pod passes them on
+	byReadiness              // only the active Pod is Ready
+	byRole                   // the Service selects the role
+)
+
+// link is a port of a Service, with the port in the Pod to which it leads.
+type link struct {
+	service *corev1.Service
+	index   int // in the Service's ports
+	podPort
+}
+
+// podPort is a port on which a container listens.
+type podPort struct {
+	number int32
+	// name is empty if the port has none yet.
+	name string
+	// container is a JSON pointer from the Pod's spec.
+	container string
+	// declared is the index in the container's ports, or -1.
+	declared int
+}
+
+func (l link) port() corev1.ServicePort { return l.service.Spec.Ports[l.index] }
+
+func (l link) headless() bool { return l.service.Spec.ClusterIP == corev1.ClusterIPNone }
+
+func (l link) forwardable() bool { return !l.headless() && podplan.IsTCP(l.port().Protocol) }
+
+// obstacle says why the forwarder does not suit the link's clients, or is empty.
+func (l link) obstacle() string {
+	switch {
+	case l.headless():
+		return "is headless"
+	case !podplan.IsTCP(l.port().Protocol):
+		return "uses " + string(l.port().Protocol)
+	case l.service.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
+		return "keeps the addresses of clients"
+	}
+	return ""
+}
+
+func (l link) defeatsForwarder() bool { return l.obstacle() != "" }
+
+// forMetrics also looks at the Service's name, because operators call their port for metrics https.
+func (p *planner) forMetrics(l link) bool {
+	name := strings.TrimSuffix(l.service.Name, "-service")
+	return podsettings.IsMetricsPort(l.port().Name) || podsettings.IsMetricsPort(l.name) ||
+		strings.HasSuffix(name, "-metrics") && name != p.Name
+}
+
+func (p *planner) links() (links []link) {
+	for _, s := range p.services {
+		for n, port := range s.Spec.Ports {
+			if target, ok := p.podPortOf(port); ok {
+				links = append(links, link{s, n, target})
+			}
+		}
+	}
+	return links
+}
+
+// findClients omits headless Services beside another one, because they only give the Pods names.
+func (p *planner) findClients() []link {
+	clients := slices.DeleteFunc(p.links(), p.forMetrics)
+	if direct := slices.DeleteFunc(slices.Clone(clients), link.headless); len(direct) > 0 {
+		return direct
+	}
+	return clients
+}
+
+// podPortOf gives a number that no container declares to the app.
+func (p *planner) podPortOf(port corev1.ServicePort) (podPort, bool) {
+	spec := p.today.Pod.Spec
+	number, named := cmp.Or(port.TargetPort.IntVal, port.Port), port.TargetPort.Type == intstr.String
+	matches := func(c corev1.ContainerPort) bool {
+		return cmp.Or(c.Protocol, corev1.ProtocolTCP) == cmp.Or(port.Protocol, corev1.ProtocolTCP) &&
+			(named && c.Name == port.TargetPort.StrVal || !named && c.ContainerPort == number)
+	}
+	for n, c := range slices.Concat(spec.Containers, spec.InitContainers) {
+		at := slices.IndexFunc(c.Ports, matches)
+		switch {
+		case at >= 0 && n < len(spec.Containers):
+			return podPort{c.Ports[at].ContainerPort, c.Ports[at].Name, fmt.Sprint("/containers/", n), at}, true
+		case at >= 0 && podview.IsNativeSidecar(&c):
+			container := fmt.Sprint("/initContainers/", n-len(spec.Containers))
+			return podPort{c.Ports[at].ContainerPort, c.Ports[at].Name, container, at}, true
+		}
+	}
+	app := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == p.today.AppName() })
+	return podPort{number, "", fmt.Sprint("/containers/", app), -1}, !named && app >= 0
+}
+
+func (p *planner) chooseReach() {
+	switch {
+	case p.Mode == annotations.ModeServer:
+		p.reach = byForwarder
+		p.chooseForwards()
+	case p.Mode != annotations.ModeWorker || p.shape.batch():
+	case !slices.ContainsFunc(p.clients, func(l link) bool { return l.service.Spec.Selector[annotations.Role] == "" }):
+	case p.shape.allowsUnreadyStandbys() &&
+		!slices.ContainsFunc(p.clients, func(l link) bool { return l.service.Spec.PublishNotReadyAddresses }):
+		p.reach = byReadiness
+		if !p.today.Gated {
+			p.set(annotations.Readiness, annotations.ReadinessActive)
+		}
+	default:
+		p.reach = byRole
+	}
+}
+
+// chooseForwards lists the ports only if the Services show that the mode's own choice is wrong.
+func (p *planner) chooseForwards() {
+	byMode := podplan.ClientPorts(p.today.App)
+	names := slices.DeleteFunc(slices.Clone(byMode), func(name string) bool {
+		return slices.ContainsFunc(p.links(), func(l link) bool { return l.name == name && p.forMetrics(l) }) &&
+			!slices.ContainsFunc(p.clients, func(l link) bool { return l.name == name })
+	})
+	app, _ := p.podPortOf(corev1.ServicePort{})
+	for _, l := range p.forwarded() {
+		if slices.Contains(names, l.name) {
+			continue
+		}
+		names = append(names, l.name)
+		if l.container == app.container {
+			byMode = append(byMode, l.name) // once a step has named the port
+		}
+	}
+	if !slices.Equal(names, byMode) && len(names) > 0 && !p.today.Forwards() {
+		p.set(annotations.Forward, strings.Join(names, ","))
+	}
+}
+
+// forwarded returns the links that must lead to the forwarder, each with the future name of its
+// port.
+func (p *planner) forwarded() (links []link) {
+	for _, l := range p.clients {
+		isForwarder := func(r podplan.Route) bool { return r.Listen == l.number }
+		if !l.forwardable() || slices.ContainsFunc(p.today.Routes, isForwarder) {
+			continue
+		}
+		if n := slices.IndexFunc(links, func(other link) bool { return other.number == l.number }); n >= 0 {
+			l.name = cmp.Or(l.name, links[n].name)
+		}
+		if l.name == "" {
+			l.name = p.newPortName(l, links)
+		}
+		links = append(links, l)
+	}
+	return links
+}
+
+// newPortName prefers the name that the port has in the Service.
+func (p *planner) newPortName(l link, others []link) string {
+	name := l.port().Name
+	taken := slices.ContainsFunc(others, func(other link) bool { return other.name == name })
+	for _, c := range slices.Concat(p.today.Pod.Spec.Containers, p.today.Pod.Spec.InitContainers) {
+		taken = taken || slices.ContainsFunc(c.Ports, func(port corev1.ContainerPort) bool { return port.Name == name })
+	}
+	if taken || len(validation.IsValidPortName(name)) > 0 {
+		return fmt.Sprint("tcp-", l.number)
+	}
+	return name
+}
+
+// namePorts gives each forwarded port a name.
+func (p *planner) namePorts() {
+	var changes []change
+	var names []string
+	hasPorts := map[string]bool{}
+	for n, c := range p.today.Pod.Spec.Containers {
+		hasPorts[fmt.Sprint("/containers/", n)] = len(c.Ports) > 0
+	}
+	for _, l := range p.forwarded() {
+		if _, named := podplan.NamedPort(p.today.Pod, l.name); named != nil || slices.Contains(names, l.name) {
+			continue
+		}
+		names = append(names, l.name)
+		ports := "/spec/template/spec" + l.container + "/ports"
+		port := Tree{"name": l.name, "containerPort": l.number}
+		switch {
+		case l.declared >= 0:
+			changes = append(changes, change{"test", fmt.Sprintf("%s/%d/containerPort", ports, l.declared), l.number},
+				change{"add", fmt.Sprintf("%s/%d/name", ports, l.declared), l.name})
+		case hasPorts[l.container]:
+			changes = append(changes, change{"add", ports + "/-", port})
+		default:
+			changes, hasPorts[l.container] = append(changes, change{"add", ports, []Tree{port}}), true
+		}
+	}
+	if len(changes) > 0 {
+		p.step("Give the ports names. The forwarder finds a port by its name.", p.edit(p.workload(), changes))
+	}
+}
+
+// targetNames makes the Services lead to the forwarder as soon as a Pod has one. It waits first,
+// because a Service drops each Pod that lacks the name in its targetPort.
+func (p *planner) targetNames() {
+	var commands []string
+	for _, l := range p.forwarded() {
+		if l.port().TargetPort.Type == intstr.String {
+			continue
+		}
+		p.checkOtherPods(l)
+		port := fmt.Sprint("/spec/ports/", l.index)
+		commands = append(commands, p.edit(serviceTarget(l.service),
+			[]change{{"test", port + "/port", l.port().Port}, {"add", port + "/targetPort", l.name}}))
+	}
+	if len(commands) > 0 {
+		p.step("Set each targetPort to the name of the port, when all Pods have that name. The number would "+
+			"bypass the forwarder, and reach standbys, which refuse connections.",
+			slices.Concat([]string{p.awaitRollout()}, commands)...)
+	}
+}
+
+// checkOtherPods finds workloads that a change of the link's Service would drop from it.
+func (p *planner) checkOtherPods(l link) {
+	for _, other := range p.sharers(l.service) {
+		if _, port := podplan.NamedPort(other.Pod, l.name); port == nil || port.ContainerPort != l.number {
+			p.block("Service %s also selects the Pods of %s %s, and needs a name as its targetPort: "+
+				"name port %d %q there too", l.service.Name, other.Kind, other.Name, l.number, l.name)
+		}
+	}
+}
+
+// sharers returns the other workloads whose Pods serve behind a Service.
+func (p *planner) sharers(s *corev1.Service) (others []review.Workload) {
+	for _, o := range p.Beside {
+		other, ok := review.AsWorkload(o)
+		if ok && !shapeOf(o).batch() && (other.Kind != p.Kind || other.Name != p.Name) &&
+			len(other.Services(review.Cluster{Services: []*corev1.Service{s}})) > 0 {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
+// selectRole comes after the first election, because a Service would have no endpoint before.
+func (p *planner) selectRole() {
+	commands := []string{p.awaitPods("--for=condition=Ready", annotations.Role+"="+annotations.RoleActive)}
+	for n, l := range p.clients {
+		if n > 0 && p.clients[n-1].service == l.service {
+			continue
+		}
+		for _, other := range p.sharers(l.service) {
+			p.block("Service %s must select the active Pod, and would then drop the Pods of %s %s: "+
+				"give each workload its own Service", l.service.Name, other.Kind, other.Name)
+		}
+		commands = append(commands,
+			p.merge(serviceTarget(l.service), nest("spec.selector", Tree{annotations.Role: annotations.RoleActive})))
+	}
+	p.step("Let each Service select only the active Pod. Until then, standbys refuse its connections.", commands...)
+}

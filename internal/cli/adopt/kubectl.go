@@ -1,0 +1,134 @@
+package adopt
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	jsonpatch "github.com/evanphx/json-patch/v5"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Tree is a JSON object in a patch.
+type Tree map[string]any
+
+// nest puts a tree under a path such as spec.template.
+func nest(path string, t Tree) Tree {
+	for _, key := range slices.Backward(strings.Split(path, ".")) {
+		t = Tree{key: t}
+	}
+	return t
+}
+
+// change is one operation of a JSON patch.
+type change struct {
+	Op    string `json:"op"`
+	Path  string `json:"path"`
+	Value any    `json:"value"`
+}
+
+// target names an object for kubectl, as in deployment/orders.
+type target string
+
+func (p *planner) workload() target { return target(strings.ToLower(p.Kind) + "/" + p.Name) }
+
+func serviceTarget(s *corev1.Service) target { return target("service/" + s.Name) }
+
+// merge returns the command for a merge patch.
+func (p *planner) merge(t target, patch Tree) string {
+	body := compactJSON(patch)
+	p.foresee(t, func(object []byte) ([]byte, error) { return jsonpatch.MergePatch(object, []byte(body)) })
+	return p.kubectl("patch", string(t), "--type=merge", "-p", body)
+}
+
+// edit returns the command for a JSON patch, which can change one element of a list.
+func (p *planner) edit(t target, changes []change) string {
+	body := compactJSON(changes)
+	p.foresee(t, func(object []byte) ([]byte, error) {
+		patch, err := jsonpatch.DecodePatch([]byte(body))
+		if err != nil {
+			return nil, err
+		}
+		return patch.Apply(object)
+	})
+	return p.kubectl("patch", string(t), "--type=json", "-p", body)
+}
+
+// foresee applies a patch to the future, so the webhook's checks see what the commands make.
+func (p *planner) foresee(t target, patch func([]byte) ([]byte, error)) {
+	before, checked := p.future[t]
+	if !checked {
+		return
+	}
+	after, _ := reflect.TypeAssert[metav1.Object](reflect.New(reflect.TypeOf(before).Elem()))
+	patched, err := patch([]byte(compactJSON(before)))
+	if err == nil {
+		err = json.Unmarshal(patched, after)
+	}
+	if err != nil {
+		p.block("adopt cannot patch %s: %v", t, err)
+		return
+	}
+	p.future[t] = after
+}
+
+func (p *planner) awaitRollout() string {
+	return p.kubectl("rollout", "status", string(p.workload()), p.timeout())
+}
+
+// awaitPods waits for the workload's Pods that also meet the requirements. Unless it waits for
+// their deletion, kubectl fails if there are none. Evicted Pods stay, so it ignores them.
+func (p *planner) awaitPods(until string, requirements ...string) string {
+	return p.kubectl("wait", "pod", "-l", strings.Join(append([]string{p.selector()}, requirements...), ","),
+		"--field-selector=status.phase!=Failed,status.phase!=Succeeded", until, p.timeout())
+}
+
+// selector is empty if the workload has no valid one.
+func (p *planner) selector() string {
+	selector, err := metav1.LabelSelectorAsSelector(p.today.Selector)
+	if err != nil {
+		return ""
+	}
+	return selector.String()
+}
+
+// timeout allows ten minutes beyond the grace period of each Pod.
+func (p *planner) timeout() string {
+	minutes := int64(10)
+	if grace := p.today.Pod.Spec.TerminationGracePeriodSeconds; grace != nil {
+		minutes += *grace / 60 * int64(max(p.shape.replicas, 1))
+	}
+	return fmt.Sprintf("--timeout=%dm", minutes)
+}
+
+func (p *planner) kubectl(args ...string) string {
+	return shell(slices.Concat([]string{"kubectl"}, p.KubectlFlags, args)...)
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:=,@%+-]+$`)
+
+// shell returns a line from which a POSIX shell reads exactly these words.
+func shell(words ...string) string {
+	quoted := slices.Clone(words)
+	for n, word := range words {
+		if !plainWord.MatchString(word) {
+			quoted[n] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
+}
+
+// compactJSON leaves & and > as they are, because people read the result.
+func compactJSON[T any](v T) string {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(v); err != nil {
+		panic(err) // objects and patches have only values that JSON can hold
+	}
+	return strings.TrimSuffix(text.String(), "\n")
+}

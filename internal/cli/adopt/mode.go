@@ -1,0 +1,143 @@
+package adopt
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// Alternative is another mode that the user may want.
+type Alternative struct {
+	Mode string `json:"mode"`
+	// If describes the wish for which the mode is right.
+	If string `json:"if"`
+}
+
+func (p *planner) keepMode() {
+	p.Mode, p.Why = p.today.Mode, "the workload already uses podlease"
+	if p.wish.Mode != "" && p.wish.Mode != p.Mode {
+		p.block("the workload already uses podlease, and adopt plans no change of its mode: leave out --mode")
+	}
+}
+
+func (p *planner) chooseMode() {
+	p.Mode, p.Why = p.likeliestMode()
+	if p.wish.Mode != "" {
+		p.Mode, p.Why = p.wish.Mode, "you chose it"
+	}
+	p.set(annotations.Mode, p.Mode)
+	if p.wish.Mode == "" {
+		p.Alternatives = slices.DeleteFunc(p.possibleModes(), func(a Alternative) bool { return a.Mode == p.Mode })
+	}
+}
+
+func (p *planner) likeliestMode() (mode, why string) {
+	switch {
+	case p.shape.cronJob != nil:
+		return annotations.ModeCron, "it is a CronJob"
+	case p.shape.job != nil:
+		return annotations.ModeWorker, "it is a Job, which has no scheduled time"
+	case len(p.services) == 0:
+		return annotations.ModeWorker, "adopt sees no Service that selects the Pods"
+	case len(p.clients) == 0:
+		return annotations.ModeWorker, "its Services have no port for clients; metrics do not count"
+	}
+	service := p.clients[0].service.Name
+	if scales := p.scalesOut(); scales != "" && p.ownElection() == "" {
+		return annotations.ModeAsk, fmt.Sprintf("%s behind Service %s, so the app seems to be no singleton", scales, service)
+	}
+	if n := slices.IndexFunc(p.clients, link.defeatsForwarder); n >= 0 {
+		return annotations.ModeWorker, fmt.Sprintf("Service %s %s, so a forwarder cannot help",
+			p.clients[n].service.Name, p.clients[n].obstacle())
+	}
+	return annotations.ModeServer, fmt.Sprintf("Service %s sends clients to the Pods", service)
+}
+
+// scalesOut describes Pods that share the load. Two replicas may only be for availability.
+func (p *planner) scalesOut() string {
+	switch {
+	case p.autoscaler() != nil && p.autoscaler().Spec.MaxReplicas > 2:
+		return "an autoscaler adds replicas"
+	case p.shape.replicas > 2:
+		return fmt.Sprintf("%d replicas serve", p.shape.replicas)
+	case p.shape.daemonSet != nil:
+		return "a Pod on each Kubernetes node serves"
+	}
+	return ""
+}
+
+func (p *planner) possibleModes() []Alternative {
+	ask := Alternative{annotations.ModeAsk, "all replicas run, and your code asks before its one task"}
+	server := Alternative{annotations.ModeServer, "the app runs in one Pod, and all Pods pass clients to it"}
+	switch {
+	case p.shape.batch():
+		return []Alternative{{annotations.ModeWorker, "runs must not overlap, but a run may be repeated"}}
+	case slices.ContainsFunc(p.clients, link.defeatsForwarder),
+		len(p.clients) == 0 && len(podplan.ClientPorts(p.today.App)) == 0:
+		return []Alternative{{annotations.ModeWorker, "the app runs in one Pod"}, ask}
+	}
+	return []Alternative{server, ask, {
+		annotations.ModeWorker, "the app runs in one Pod, and clients reach it without a forwarder",
+	}}
+}
+
+// chooseApp names the app among several containers. Charts often put a proxy first, which the
+// webhook would guess.
+func (p *planner) chooseApp() {
+	pod := p.today.Pod
+	name := p.wish.Container
+	if name == "" && len(podplan.OwnContainers(pod)) > 1 && len(p.today.Guess()) > 0 {
+		name = p.likeliestApp()
+		p.warn("adopt guesses that container %q is the app: otherwise use --container", name)
+	}
+	if name == "" {
+		return
+	}
+	p.set(annotations.AppContainer, name)
+	p.today.App = podview.Named(pod.Spec.Containers, name) // the webhook refuses a wrong name
+}
+
+func (p *planner) likeliestApp() string {
+	own := podplan.OwnContainers(p.today.Pod)
+	for _, likely := range []func(string) bool{
+		func(name string) bool { return electionOf(podview.Named(p.today.Pod.Spec.Containers, name)) != "" },
+		func(name string) bool { return name == p.Name || name == "app" || name == "manager" },
+		func(name string) bool { return strings.HasSuffix(p.Name, "-"+name) },
+	} {
+		if n := slices.IndexFunc(own, likely); n >= 0 {
+			return own[n]
+		}
+	}
+	return own[0]
+}
+
+var (
+	electionFlag     = regexp.MustCompile(`^--?(enable-)?leader-elect(ion)?(=true)?$`)
+	electionVariable = regexp.MustCompile(`LEADER_ELECT(ION)?(_ENABLED?)?$`)
+)
+
+// ownElection returns the flag or variable that turns the app's own leader election on, if any.
+func (p *planner) ownElection() string { return electionOf(p.today.App) }
+
+func electionOf(c *corev1.Container) string {
+	if c == nil {
+		return ""
+	}
+	words := slices.Concat(c.Command, c.Args)
+	if n := slices.IndexFunc(words, electionFlag.MatchString); n >= 0 {
+		return words[n]
+	}
+	for _, e := range c.Env {
+		if electionVariable.MatchString(e.Name) && e.Value == "true" && !strings.Contains(e.Name, "DISABLE") {
+			return e.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,247 @@
+package adopt
+
+import (
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// Step is one change. The next step is safe only after all commands of this one have succeeded.
+type Step struct {
+	Text string `json:"text"`
+	// Commands are lines for a POSIX shell. Without any, the user does the step by hand.
+	Commands []string `json:"commands"`
+}
+
+// Rollout says how the first Pods with podlease replace the old ones, which obey no lease.
+type Rollout string
+
+// The values of Rollout. An empty one means Auto.
+const (
+	Auto     Rollout = "auto"
+	Recreate Rollout = "recreate" // all old Pods end first, so clients find none for a while
+	Rolling  Rollout = "rolling"  // the workload's own strategy; old Pods may work beside the active one
+)
+
+func (p *planner) step(text string, commands ...string) {
+	p.Steps = append(p.Steps, Step{text, append([]string{}, commands...)})
+}
+
+func (p *planner) planSteps() {
+	p.openNetwork()
+	if p.Mode == annotations.ModeAsk {
+		p.step("Release code that asks GET $PODLEASE_URL/leader before each step of its task, and goes on only " +
+			"after the status 200. podlease stops nothing in this mode. Without the variable, the code must not do " +
+			"the task: then it pauses until the Pods have podlease, and never runs twice.")
+	}
+	switch {
+	case p.shape.cronJob != nil:
+		p.limitJobs()
+		p.annotate("Add the annotations. They apply from the next Job on.")
+	case p.shape.job != nil:
+		p.annotate("Add the annotations to the manifest, and create the Job again when its Pods have ended. " +
+			"Kubernetes cannot change the Pod template of a Job.")
+		p.Steps[len(p.Steps)-1].Commands = []string{}
+	default:
+		p.replacePods()
+	}
+	if flag := p.ownElection(); flag != "" && p.stopsStandbys() {
+		p.step(fmt.Sprintf("Now turn the app's own leader election off (%s). Until now, it has kept old Pods apart "+
+			"from the active one. From now on, it would only delay each hand-over.", flag))
+	}
+}
+
+func (p *planner) annotationPatch() Tree {
+	added := Tree{}
+	for key, value := range p.Annotations {
+		added[key] = value
+	}
+	return nest(p.today.Path.Child("metadata", "annotations").String(), added)
+}
+
+func (p *planner) annotate(text string, then ...string) {
+	p.step(text, append([]string{p.merge(p.workload(), p.Patch)}, then...)...)
+}
+
+// maxLateness is in seconds. The Redis nodes remember a run for a day.
+const maxLateness = 3600
+
+func (p *planner) limitJobs() {
+	spec := Tree{}
+	if policy := p.shape.cronJob.ConcurrencyPolicy; policy == "" || policy == batchv1.AllowConcurrent {
+		spec["concurrencyPolicy"] = batchv1.ForbidConcurrent
+	}
+	if p.shape.cronJob.StartingDeadlineSeconds == nil && p.Mode == annotations.ModeCron {
+		spec["startingDeadlineSeconds"] = maxLateness
+	}
+	if len(spec) > 0 {
+		p.step("Limit the Jobs. Then none starts beside a Job without podlease, or long after its time, and only one "+
+			"waits while Redis is down.", p.merge(p.workload(), nest("spec", spec)))
+	}
+}
+
+// endsOldPodsFirst puts a worker's safety first, and a server's clients. It allows an overlap only
+// where the app has one today.
+func (p *planner) endsOldPodsFirst() bool {
+	switch {
+	case p.wish.FirstRollout == Recreate:
+		return true
+	case p.wish.FirstRollout == Rolling, p.Mode == annotations.ModeAsk:
+		return false
+	case !p.shape.overlaps(), p.Mode == annotations.ModeWorker && len(p.clients) == 0:
+		return true
+	case p.shape.several():
+		return false
+	}
+	return p.Mode == annotations.ModeWorker || len(p.exclusiveClaims()) > 0
+}
+
+func (p *planner) replacePods() {
+	apart := p.endsOldPodsFirst()
+	p.warnAboutRollout(apart)
+	if apart && p.shape.deployment != nil && !p.shape.recreates() {
+		p.step("Set the strategy Recreate. An old Pod obeys no lease, so it must end before a new one starts.",
+			p.merge(p.workload(), nest("spec.strategy", Tree{"type": "Recreate", "rollingUpdate": nil})))
+	}
+	if p.reach == byForwarder {
+		p.namePorts()
+		p.targetNames()
+	}
+	running := p.shape.replicas
+	switch {
+	case running == 0:
+		p.annotate("Add the annotations. The workload has 0 replicas: scale it up when its old Pods have ended.")
+	case apart && p.shape.deployment == nil && p.shape.overlaps():
+		running = p.restart()
+	default:
+		p.roll(apart)
+	}
+	if p.reach == byRole {
+		p.selectRole()
+	}
+	p.addStandbys(running, apart)
+}
+
+func (p *planner) warnAboutRollout(apart bool) {
+	switch {
+	case p.shape.replicas == 0:
+	case apart && p.shape.overlaps() && len(p.clients) > 0:
+		p.warn("clients find no Pod between the end of the old one and the start of the new one: " +
+			"if old and new Pods may work at once, use --first-rollout=rolling")
+	case !p.shape.overlaps() && len(p.clients) > 0:
+		p.warn("clients find no Pod between the end of the old one and the start of the new one, " +
+			"as in each rollout today")
+	case !apart && p.shape.overlaps() && p.Mode != annotations.ModeAsk && p.ownElection() == "":
+		p.warn("old Pods work beside the active one until the rollout ends, as in each rollout today: if that does " +
+			"damage, use --first-rollout=recreate, with which clients find no Pod for a while")
+	}
+}
+
+// roll lets the workload's strategy replace the Pods.
+func (p *planner) roll(apart bool) {
+	text := "Add the annotations, and wait until the new Pods have podlease."
+	if p.shape.statefulSet != nil && !p.shape.several() {
+		text += " The StatefulSet ends its only Pod before it starts the new one."
+	}
+	if !p.gated() || !p.shape.several() {
+		p.annotate(text, p.awaitRollout(), p.awaitSidecars())
+		return
+	}
+	if p.shape.deployment != nil && !apart && !p.shape.recreates() {
+		p.step("Let a rollout go on with one Ready Pod. A standby is never Ready.",
+			p.merge(p.workload(), nest("spec.strategy", p.strategy(p.shape.replicas))))
+	}
+	p.annotate(text, p.awaitPods("--for=delete", "!"+annotations.Injected), // rollout status would wait forever
+		p.kubectl("wait", string(p.workload()),
+			fmt.Sprintf("--for=jsonpath={.status.updatedReplicas}=%d", p.shape.replicas), p.timeout()),
+		p.awaitSidecars())
+}
+
+func (p *planner) gated() bool { return p.reach == byReadiness || p.today.Gated }
+
+// awaitSidecars fails if no webhook has changed the Pods. Standbys would then work too.
+func (p *planner) awaitSidecars() string {
+	return p.awaitPods("--for=condition=Initialized", annotations.Injected)
+}
+
+// noNode is a label that no Kubernetes node has.
+const noNode = annotations.Prefix + "adoption"
+
+// restart ends all Pods of a kind that has no strategy Recreate. It returns the new replicas.
+func (p *planner) restart() int32 {
+	stop, start := nest("spec", Tree{"replicas": 0}), nest("spec", Tree{"replicas": 1})
+	how := "Scale to 0"
+	if p.shape.daemonSet != nil {
+		const at = "spec.template.spec.nodeSelector"
+		stop, start, how = nest(at, Tree{noNode: "waiting"}), nest(at, Tree{noNode: nil}), "Select no Kubernetes node"
+	}
+	if p.shape.deletesClaims() {
+		p.step("Keep the volumes. With today's policy, the next step would delete them.", p.whenScaled("Retain"))
+	}
+	p.step(how+", and wait. An old Pod obeys no lease, so it must end before a new one starts.",
+		p.merge(p.workload(), stop), p.awaitPods("--for=delete"))
+	p.annotate("Add the annotations.")
+	p.step("Start again, and wait until the new Pods have podlease.",
+		p.merge(p.workload(), start), p.awaitRollout(), p.awaitSidecars())
+	return 1
+}
+
+func (p *planner) whenScaled(policy appsv1.PersistentVolumeClaimRetentionPolicyType) string {
+	return p.merge(p.workload(), nest("spec.persistentVolumeClaimRetentionPolicy", Tree{"whenScaled": policy}))
+}
+
+// addStandbys sets the final replicas and strategy. From here on, podlease keeps the Pods apart.
+func (p *planner) addStandbys(running int32, apart bool) {
+	replicas, spec := p.shape.replicas, Tree{}
+	if p.wantsStandby() {
+		replicas = max(replicas, 2)
+	}
+	var text string
+	if replicas > running {
+		spec["replicas"], text = replicas, "Add standbys. "
+	}
+	sharesClaim := len(p.exclusiveClaims()) > 0
+	keepsRecreate := sharesClaim && !p.shape.several() || p.shape.recreates() && (sharesClaim || !p.stopsStandbys())
+	recreates := apart || p.shape.recreates()
+	if p.shape.deployment != nil && !keepsRecreate && (recreates || p.gated() && replicas > running) {
+		spec["strategy"], text = p.strategy(replicas), text+"Use RollingUpdate, so that a rollout only hands over. "
+	}
+	var commands []string
+	if len(spec) > 0 {
+		commands = append(commands, p.merge(p.workload(), nest("spec", spec)))
+	}
+	if running < p.shape.replicas && p.shape.deletesClaims() {
+		commands = append(commands, p.whenScaled("Delete"))
+	}
+	if len(commands) > 0 {
+		p.step(text+"podlease now keeps the Pods apart.", commands...)
+	}
+	p.pinAutoscaler(replicas)
+}
+
+// wantsStandby is false if a second Pod could not start, or would take over with other data.
+func (p *planner) wantsStandby() bool {
+	return p.stopsStandbys() && p.shape.replicas > 0 && p.shape.daemonSet == nil &&
+		len(p.exclusiveClaims()) == 0 && !p.hasOwnVolumes()
+}
+
+// strategy keeps the limits of today, unless only one of the replicas is Ready.
+func (p *planner) strategy(replicas int32) Tree {
+	limits := Tree{}
+	if today := p.shape.deployment.Strategy.RollingUpdate; today != nil && today.MaxSurge != nil {
+		limits["maxSurge"] = today.MaxSurge
+	}
+	if today := p.shape.deployment.Strategy.RollingUpdate; today != nil && today.MaxUnavailable != nil {
+		limits["maxUnavailable"] = today.MaxUnavailable
+	}
+	if p.gated() && replicas > 1 {
+		limits["maxUnavailable"] = replicas - 1
+	}
+	if len(limits) == 0 {
+		return Tree{"type": "RollingUpdate"}
+	}
+	return Tree{"type": "RollingUpdate", "rollingUpdate": limits}
+}

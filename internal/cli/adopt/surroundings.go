@@ -1,0 +1,184 @@
+package adopt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+// warnAboutSurroundings finds what the webhook cannot know: other objects, and the workload's past.
+func (p *planner) warnAboutSurroundings() {
+	for _, err := range p.Unread {
+		p.warn("not checked: %v", err)
+	}
+	if manager := managerOf(p.Workload); manager != "" {
+		p.warn("%s manages this %s, and may undo a patch: make each step a change of its values or files", manager, p.Kind)
+	}
+	if p.shape.job != nil && p.today.Template.Annotations[annotations.Lock] == "" {
+		p.warn("the lock has the Job's name, so only the Job's own Pods exclude each other: "+
+			"give other Jobs the same %s", annotations.Lock)
+	}
+	if !p.stopsStandbys() {
+		return
+	}
+	others := slices.DeleteFunc(podplan.OwnContainers(p.today.Pod), func(c string) bool { return c == p.today.AppName() })
+	if len(others) > 0 {
+		p.warn("podlease stops only container %q: %s also runs in each standby", p.today.AppName(), strings.Join(others, ", "))
+	}
+	if p.shape.batch() {
+		return
+	}
+	if p.shape.several() && p.ownElection() == "" {
+		p.warn("several Pods work today: afterwards, one Pod must do the work of all")
+	}
+	p.warnAboutVolumes()
+	p.warnAboutHeadless()
+}
+
+func managerOf(o metav1.Object) string {
+	switch {
+	case o.GetAnnotations()["argocd.argoproj.io/tracking-id"]+o.GetLabels()["argocd.argoproj.io/instance"] != "":
+		return "Argo CD"
+	case o.GetLabels()["kustomize.toolkit.fluxcd.io/name"]+o.GetLabels()["helm.toolkit.fluxcd.io/name"] != "":
+		return "Flux"
+	}
+	return o.GetLabels()["app.kubernetes.io/managed-by"]
+}
+
+// exclusiveClaim is a claim that all Pods use, and that may keep a second Pod from starting.
+type exclusiveClaim struct {
+	name string
+	// mode is empty if adopt does not see the claim.
+	mode corev1.PersistentVolumeAccessMode
+}
+
+func (p *planner) exclusiveClaims() (found []exclusiveClaim) {
+	modes := map[string][]corev1.PersistentVolumeAccessMode{}
+	for _, claim := range all[*corev1.PersistentVolumeClaim](p.Beside) {
+		modes[claim.Name] = claim.Spec.AccessModes
+	}
+	for _, v := range p.today.Pod.Spec.Volumes {
+		if v.PersistentVolumeClaim == nil {
+			continue
+		}
+		name := v.PersistentVolumeClaim.ClaimName
+		switch has := modes[name]; {
+		case len(has) == 0:
+			found = append(found, exclusiveClaim{name: name})
+		case slices.Contains(has, corev1.ReadWriteMany):
+		case slices.Contains(has, corev1.ReadOnlyMany) && (len(has) == 1 || v.PersistentVolumeClaim.ReadOnly):
+		case slices.Contains(has, corev1.ReadWriteOncePod):
+			found = append(found, exclusiveClaim{name, corev1.ReadWriteOncePod})
+		default:
+			found = append(found, exclusiveClaim{name, corev1.ReadWriteOnce})
+		}
+	}
+	return found
+}
+
+func (p *planner) hasOwnVolumes() bool {
+	return p.shape.statefulSet != nil && len(p.shape.statefulSet.VolumeClaimTemplates) > 0
+}
+
+func (p *planner) warnAboutVolumes() {
+	for _, claim := range p.exclusiveClaims() {
+		switch claim.mode {
+		case corev1.ReadWriteOncePod:
+			p.warn("claim %s is ReadWriteOncePod, so a standby would stay Pending, and the steps add none: "+
+				"use ReadWriteMany", claim.name)
+		case corev1.ReadWriteOnce:
+			p.warn("claim %s is ReadWriteOnce, so a standby on another Kubernetes node would not start, and the steps "+
+				"add none: use ReadWriteMany, or keep the Pods on one node with a Pod affinity", claim.name)
+		default:
+			p.warn("adopt does not see claim %s, so the steps add no standby: add one if the claim is ReadWriteMany",
+				claim.name)
+		}
+	}
+	if p.hasOwnVolumes() {
+		p.warn("each Pod has its own volume, so a standby takes over with other data, and the steps add none: " +
+			"use two replicas only if the app can work from any of the volumes")
+	}
+}
+
+// warnAboutHeadless finds the headless Services that findClients has omitted.
+func (p *planner) warnAboutHeadless() {
+	for _, s := range p.services {
+		hasClients := slices.ContainsFunc(p.clients, func(l link) bool { return l.service == s })
+		if s.Spec.ClusterIP == corev1.ClusterIPNone && !hasClients && len(p.clients) > 0 && !p.gated() {
+			p.warn("the headless Service %s also lists standbys, on which the app does not run: "+
+				"let clients use Service %s", s.Name, p.clients[0].service.Name)
+		}
+	}
+}
+
+func (p *planner) autoscaler() *autoscalingv1.HorizontalPodAutoscaler {
+	for _, a := range all[*autoscalingv1.HorizontalPodAutoscaler](p.Beside) {
+		if ref := a.Spec.ScaleTargetRef; ref.Kind == p.Kind && ref.Name == p.Name {
+			return a
+		}
+	}
+	return nil
+}
+
+func (p *planner) pinAutoscaler(replicas int32) {
+	a := p.autoscaler()
+	if a == nil || !p.stopsStandbys() {
+		return
+	}
+	const why = "More replicas would only be more standbys, and one replica has none."
+	if owner := metav1.GetControllerOf(a); owner != nil {
+		p.step(fmt.Sprintf("Set the least and the most replicas of %s %s to %d. %s", owner.Kind, owner.Name, replicas, why))
+		return
+	}
+	limits := Tree{"minReplicas": max(replicas, 1), "maxReplicas": max(replicas, 1)}
+	p.step("Fix the number of replicas in the autoscaler, or delete it. "+why,
+		p.merge(target("horizontalpodautoscaler/"+a.Name), nest("spec", limits)))
+}
+
+// openNetwork comes first, because a policy can keep all new Pods from Redis or from their clients.
+func (p *planner) openNetwork() {
+	var ingress, egress []string
+	for _, policy := range all[*networkingv1.NetworkPolicy](p.Beside) {
+		selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
+		if err != nil || !selector.Matches(labels.Set(p.today.Template.Labels)) {
+			continue
+		}
+		types := policy.Spec.PolicyTypes
+		if len(types) == 0 || slices.Contains(types, networkingv1.PolicyTypeIngress) {
+			ingress = append(ingress, policy.Name)
+		}
+		if len(types) == 0 && len(policy.Spec.Egress) > 0 || slices.Contains(types, networkingv1.PolicyTypeEgress) {
+			egress = append(egress, policy.Name)
+		}
+	}
+	if len(egress) > 0 {
+		p.step(fmt.Sprintf("Allow the Pods to reach DNS, the Redis nodes and the API server. NetworkPolicy %s limits "+
+			"their egress.", strings.Join(egress, ", ")))
+	}
+	policies := slices.Compact(slices.Sorted(slices.Values(slices.Concat(ingress, egress))))
+	if len(policies) > 0 && p.reach == byForwarder {
+		p.step(fmt.Sprintf("Allow the forwarder's ports beside NetworkPolicy %s: %s. A rule for the app's own number "+
+			"will let no client in.", strings.Join(policies, ", "), p.forwarderPorts()))
+	}
+}
+
+func (p *planner) forwarderPorts() string {
+	var texts []string
+	for _, l := range p.forwarded() {
+		if forwards, err := podsettings.ParseForwards(l.name); err == nil {
+			texts = append(texts, fmt.Sprintf("%d for clients, and %d between the Pods in both directions",
+				forwards[0].Listen, forwards[0].Peer))
+		}
+	}
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(texts))), "; ")
+}

@@ -1,0 +1,170 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/cli/adopt"
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/manifest"
+	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/internal/controller/review"
+)
+
+// workloadName is the argument of podlease adopt. Its zero value matches any workload.
+type workloadName struct {
+	kind schema.GroupVersionResource
+	name string
+}
+
+// parseWorkloadName reads KIND/NAME or KIND NAME, with the spellings of kubectl.
+func parseWorkloadName(args []string) (workloadName, error) {
+	text := strings.Join(args, "/")
+	kind, name, _ := strings.Cut(text, "/")
+	apps, batch := appsv1.SchemeGroupVersion.WithResource, batchv1.SchemeGroupVersion.WithResource
+	for short, k := range map[string]schema.GroupVersionResource{
+		"deploy": apps("deployments"), "sts": apps("statefulsets"), "ds": apps("daemonsets"),
+		"cj": batch("cronjobs"), "job": batch("jobs"),
+	} {
+		word := strings.TrimSuffix(strings.ToLower(kind), "."+k.Group)
+		if slices.Contains([]string{short, k.Resource, strings.TrimSuffix(k.Resource, "s")}, word) &&
+			len(validation.IsDNS1123Subdomain(name)) == 0 {
+			return workloadName{k, name}, nil
+		}
+	}
+	return workloadName{}, &settings.Error{Text: fmt.Sprintf("adopt: %q is not a workload: want KIND/NAME, such as "+
+		"deployment/orders, with the kind deployment, statefulset, daemonset, cronjob or job; or --filename",
+		plaintext.HidePasswords(text))}
+}
+
+func (n workloadName) matches(w review.Workload) bool {
+	return n.name == "" || n.name == w.Name && n.kind.Resource == strings.ToLower(w.Kind)+"s"
+}
+
+func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []string) (f adopt.Facts, err error) {
+	if o.Namespace != "" && len(validation.IsDNS1123Label(o.Namespace)) > 0 {
+		return f, flags.Reject("namespace", o.Namespace, flags.Allowed("namespace"))
+	}
+	var name workloadName
+	if len(args) > 0 || o.filename == "" {
+		if name, err = parseWorkloadName(args); err != nil {
+			return f, err
+		}
+	}
+	if o.filename == "" {
+		f, err = o.readCluster(ctx, name)
+	} else {
+		f, err = o.readManifest(ctx, name)
+	}
+	if err != nil {
+		return f, err
+	}
+	for _, flag := range [][2]string{
+		{"--kubeconfig", o.Kubeconfig}, {"--context", o.Context}, {"-n", f.Workload.GetNamespace()},
+	} {
+		if flag[1] != "" {
+			f.KubectlFlags = append(f.KubectlFlags, flag[:]...)
+		}
+	}
+	return f, nil
+}
+
+// readCluster needs the Services, because a plan without them could cut clients off.
+func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f adopt.Facts, err error) {
+	k, err := connect(o.Config, "give a manifest in --filename")
+	if err != nil {
+		return f, err
+	}
+	namespace := cmp.Or(o.Namespace, k.Namespace)
+	if f.Workload, err = k.Object(ctx, name.kind, namespace, name.name); err != nil {
+		return f, err
+	}
+	if f.Beside, err = k.Objects(ctx, cluster.Services, namespace); err != nil {
+		return f, err
+	}
+	apps := appsv1.SchemeGroupVersion.WithResource
+	for _, kind := range []schema.GroupVersionResource{
+		corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"),
+		autoscalingv1.SchemeGroupVersion.WithResource("horizontalpodautoscalers"),
+		networkingv1.SchemeGroupVersion.WithResource("networkpolicies"),
+		apps("deployments"), apps("statefulsets"), apps("daemonsets"),
+	} {
+		objects, err := k.Objects(ctx, kind, namespace)
+		if f.Beside = append(f.Beside, objects...); err != nil {
+			f.Unread = append(f.Unread, err)
+		}
+	}
+	f.Minor = k.Minor(ctx)
+	return f, nil
+}
+
+func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f adopt.Facts, err error) {
+	objects, err := until(ctx, o.readFile)
+	if err == nil {
+		f.Workload, err = pickWorkload(objects, name, o.Namespace)
+	}
+	if err != nil {
+		return f, &settings.Error{Flag: "filename", Text: fmt.Sprintf("--filename %q: %v", o.filename, err)}
+	}
+	namespace := cmp.Or(f.Workload.GetNamespace(), o.Namespace)
+	for _, object := range objects { // a chart often leaves the namespace to Helm
+		if own := object.GetNamespace(); own == namespace || own == "" || namespace == "" {
+			object.SetNamespace(namespace)
+			f.Beside = append(f.Beside, object)
+		}
+	}
+	return f, nil
+}
+
+func (o *adoptOptions) readFile() ([]metav1.Object, error) {
+	if o.filename == "-" {
+		return manifest.Read(os.Stdin)
+	}
+	file, err := os.Open(o.filename)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return manifest.Read(file)
+}
+
+// pickWorkload finds the named workload, or the only one. A hook of Helm counts only by its name.
+func pickWorkload(objects []metav1.Object, name workloadName, namespace string) (metav1.Object, error) {
+	var found []metav1.Object
+	var names []string
+	for _, object := range objects {
+		w, ok := review.AsWorkload(object)
+		if !ok || name.name == "" && object.GetAnnotations()["helm.sh/hook"] != "" {
+			continue
+		}
+		names = append(names, strings.ToLower(w.Kind)+"/"+w.Name)
+		if w.Namespace != "" {
+			names[len(names)-1] += " -n " + w.Namespace
+		}
+		if name.matches(w) && (namespace == "" || w.Namespace == "" || w.Namespace == namespace) {
+			found = append(found, object)
+		}
+	}
+	switch {
+	case len(found) == 1:
+		return found[0], nil
+	case len(names) == 0:
+		return nil, errors.New("it has no workload: want a Deployment, StatefulSet, DaemonSet, CronJob or Job")
+	}
+	return nil, fmt.Errorf("%d workloads match: name one of %s", len(found), strings.Join(names, ", "))
+}

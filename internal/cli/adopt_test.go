@@ -1,0 +1,228 @@
+package cli
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
+	registryv1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/podlease/podlease/internal/cli/adopt"
+)
+
+// chart is like the output of helm template. Its images are always on loopback.
+const chart = `---
+# Source: operator/templates/empty.yaml
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: shops.example.com}
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {name: migrate, annotations: {helm.sh/hook: pre-install}}
+---
+apiVersion: v1
+kind: List
+items:
+- apiVersion: v1
+  kind: Service
+  metadata: {name: webhook}
+  spec: {selector: {app: operator}, ports: [{port: 443, targetPort: 9443}]}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: operator, namespace: shop}
+spec:
+  selector: {matchLabels: {app: operator}}
+  template:
+    metadata: {labels: {app: operator}}
+    spec:
+      containers: [{name: manager, image: %q, ports: [{name: webhook, containerPort: 9443}]}]
+`
+
+func writeFile(t *testing.T, name, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// logIn replaces the credentials of the user who runs the test.
+func logIn(t *testing.T, host, password string) {
+	t.Helper()
+	auth := base64.StdEncoding.EncodeToString([]byte("user:" + password))
+	t.Setenv("DOCKER_CONFIG", filepath.Dir(writeFile(t, "config.json", fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, host, auth))))
+}
+
+// startRegistry returns the address of a registry that needs the password secret.
+func startRegistry(t *testing.T) string {
+	t.Helper()
+	images := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "secret" {
+			w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		images.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
+}
+
+// push makes an image with these configurations by platform. The platform "" makes no index.
+func push(t *testing.T, image string, configs map[string]registryv1.Config) string {
+	t.Helper()
+	ref, err := name.ParseReference(image)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var pushed remote.Taggable
+	var index registryv1.ImageIndex = empty.Index
+	for platform, config := range configs {
+		system, architecture, _ := strings.Cut(platform, "/")
+		one, err := mutate.ConfigFile(empty.Image, &registryv1.ConfigFile{Architecture: architecture, Config: config})
+		if err != nil {
+			t.Fatal(err)
+		}
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{
+			Add: one, Descriptor: registryv1.Descriptor{Platform: &registryv1.Platform{OS: system, Architecture: architecture}},
+		})
+		if pushed = index; platform == "" {
+			pushed = one
+		}
+	}
+	if err := remote.Push(ref, pushed, remote.WithAuth(&authn.Basic{Username: "user", Password: "secret"})); err != nil {
+		t.Fatal(err)
+	}
+	return image
+}
+
+func adoptChart(t *testing.T, image string, args ...string) (code int, stdout string) {
+	t.Helper()
+	t.Setenv("KUBECONFIG", "/there/is/none")
+	file := writeFile(t, "chart.yaml", fmt.Sprintf(chart, image))
+	code, stdout, stderr := podlease(t, nil, append([]string{"adopt", "-f", file}, args...)...)
+	if stderr != "" {
+		t.Errorf("stderr: %s", stderr)
+	}
+	return code, stdout
+}
+
+func TestAdoptReadsTheCommandFromTheRegistry(t *testing.T) {
+	host := startRegistry(t)
+	manager := registryv1.Config{Entrypoint: []string{"/manager"}, Cmd: []string{"run"}, StopSignal: "SIGINT"}
+	other := registryv1.Config{Entrypoint: []string{"other"}}
+	const found = "podAnnotations: podlease.io/command: '[\"/manager\",\"run\"]' podlease.io/mode: server " +
+		"podlease.io/stop-signal: SIGINT"
+	type platforms = map[string]registryv1.Config
+	for name, tc := range map[string]struct {
+		image          platforms
+		password, want string
+		code           int
+	}{
+		"one platform": {platforms{"": manager}, "secret", found, 0},
+		"only the platforms of podlease count": {
+			platforms{"linux/arm64": manager, "linux/s390x": other, "windows/amd64": other, "unknown/unknown": {}},
+			"secret", found, 0,
+		},
+		"the platforms differ": {
+			platforms{"linux/amd64": manager, "linux/arm64": other}, "secret", "on arm64 than on amd64", 1,
+		},
+		"no platform fits": {platforms{"windows/amd64": manager}, "secret", "not built for Linux", 1},
+		"a wrong password": {platforms{"": manager}, "wrong", "`crane config -- " + host + "/operator`", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			logIn(t, host, tc.password)
+			code, stdout := adoptChart(t, push(t, host+"/operator", tc.image))
+			if code != tc.code || !strings.Contains(strings.Join(strings.Fields(stdout), " "), tc.want) {
+				t.Errorf("exit code %d, want %d and %s in:\n%s", code, tc.code, tc.want, stdout)
+			}
+			if hasSteps := strings.Contains(stdout, "kubectl -n shop patch service/webhook"); hasSteps != (tc.code == 0) {
+				t.Errorf("want steps only with a command:\n%s", stdout)
+			}
+		})
+	}
+}
+
+func TestAdoptStopsWaitingForASilentRegistry(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer server.Close()
+	host := server.Listener.Addr().String()
+	logIn(t, host, "secret")
+	_, err := readImage(t.Context(), 50*time.Millisecond, host+"/operator", nil)
+	if err == nil || !strings.Contains(err.Error(), "not answered within 50ms") {
+		t.Errorf("got %v, want the time limit", err)
+	}
+}
+
+func TestAdoptQuotesTheUsersTextForAShell(t *testing.T) {
+	const command, kubeContext = `["sh","-c","echo 'a' \"$HOME\" $(id) ` + "`id`" + ` && b\n"]`, "it's mine; $(id)"
+	_, stdout := adoptChart(t, "127.0.0.1:1/unused", "-o=json", "--command", command, "--context", kubeContext)
+	var plan adopt.Plan
+	if err := json.Unmarshal([]byte(stdout), &plan); err != nil {
+		t.Fatal(err)
+	}
+	n := slices.IndexFunc(plan.Steps, func(s adopt.Step) bool { return strings.Contains(s.Commands[0], "annotations") })
+	if n < 0 {
+		t.Fatalf("no step adds the annotations: %s", stdout)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "sh", "-c", `kubectl() { printf '%s\n' "$@"; }; `+plan.Steps[n].Commands[0]).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	words := strings.Split(strings.TrimSpace(string(out)), "\n")
+	var patch appsv1.Deployment
+	if err := json.Unmarshal([]byte(words[len(words)-1]), &patch); err != nil {
+		t.Fatal(err)
+	}
+	if got := patch.Spec.Template.Annotations["podlease.io/command"]; got != command || words[1] != kubeContext {
+		t.Errorf("kubectl got the command %s and the context %s", got, words[1])
+	}
+}
+
+func TestAdoptExplainsAWrongManifest(t *testing.T) {
+	operator := fmt.Sprintf(chart, "127.0.0.1:1/unused")
+	for name, tc := range map[string]struct{ text, arg, want string }{
+		"empty":        {"", "-o=table", "has no workload"},
+		"no YAML":      {"kind: Secret\n---\na: [", "-o=table", "document 2"},
+		"no object":    {"Error: chart not found\n---\nsome text", "-o=table", "no Kubernetes object"},
+		"a wrong type": {"{apiVersion: apps/v1, kind: Deployment, spec: {replicas: two}}", "-o=table", "spec.replicas"},
+		"a wrong name": {`{apiVersion: v1, kind: Service, metadata: {name: "a\nb"}}`, "-o=table", "metadata.name"},
+		"two workloads": {
+			operator + "---\n{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: agent}}", "-o=table",
+			"2 workloads match: name one of deployment/operator -n shop, daemonset/agent",
+		},
+		"another name":      {operator, "sts/operator", "0 workloads match"},
+		"another namespace": {operator, "-n=web", "0 workloads match"},
+	} {
+		code, stdout, stderr := podlease(t, nil, "adopt", "-f", writeFile(t, "m.yaml", tc.text), tc.arg)
+		if code != 2 || stdout != "" || strings.Count(stderr, "\n") != 1 || !strings.Contains(stderr, tc.want) {
+			t.Errorf("%s: exit code %d, stdout %q, stderr %q: want 2, and one line with %q", name, code, stdout, stderr, tc.want)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package cluster_test
+
+import (
+	"context"
+	"encoding/json"
+	"regexp"
+
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+// adoption is the output of podlease adopt -o json.
+type adoption struct {
+	Mode     string
+	Warnings []string
+	Steps    []struct{ Commands []string }
+}
+
+func adoptionOf(r result) (a adoption) {
+	GinkgoHelper()
+	Expect(r.code).To(BeZero(), r.stdout+r.stderr)
+	Expect(json.Unmarshal([]byte(r.stdout), &a)).To(Succeed())
+	return a
+}
+
+var patchCommand = regexp.MustCompile(`^kubectl -n (\S+) patch (\w+)/(\S+) --type=(\w+) -p '(.*)'$`)
+
+// apply sends the patches of the steps. This API server has no Pods to wait for.
+func (a adoption) apply(ctx context.Context) {
+	GinkgoHelper()
+	groups := map[string]string{
+		"deployment": "/apis/apps/v1", "service": "/api/v1", "horizontalpodautoscaler": "/apis/autoscaling/v2",
+	}
+	for _, step := range a.Steps {
+		for _, command := range step.Commands {
+			if m := patchCommand.FindStringSubmatch(command); m != nil {
+				kind := map[string]types.PatchType{"merge": types.MergePatchType, "json": types.JSONPatchType}[m[4]]
+				Expect(admin.RESTClient().Patch(kind).AbsPath(groups[m[2]], "namespaces", m[1], m[2]+"s", m[3]).
+					Param("fieldValidation", "Strict").Body([]byte(m[5])).Do(ctx).Error()).To(Succeed(), command)
+			}
+		}
+	}
+}
+
+func withCommand(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Command = []string{"/app"} }
+
+var _ = Describe("podlease adopt", func() {
+	get := func(ctx context.Context, ns, name string) *appsv1.Deployment {
+		GinkgoHelper()
+		d, err := admin.AppsV1().Deployments(ns).Get(ctx, name, metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		return d
+	}
+
+	It("changes nothing, and prints patches that make a server", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "adopt-server")
+		createDeployment(ctx, ns, "orders", withCommand)
+		createService(ctx, ns, "orders", map[string]string{"app": "orders"})
+		before := get(ctx, ns, "orders")
+		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/orders", "-o=json"))
+		Expect(get(ctx, ns, "orders")).To(Equal(before))
+
+		plan.apply(ctx)
+		d := get(ctx, ns, "orders")
+		Expect(d.Spec.Template.Annotations).To(Equal(map[string]string{"podlease.io/mode": "server"}))
+		Expect(*d.Spec.Replicas).To(BeEquivalentTo(2))
+		s, err := admin.CoreV1().Services(ns).Get(ctx, "orders", metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		Expect(s.Spec.Ports[0].TargetPort.StrVal).To(Equal(d.Spec.Template.Spec.Containers[0].Ports[0].Name))
+		again := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deploy", "orders", "-o=json"))
+		Expect(again.Steps).To(BeEmpty())
+		Expect(again.Warnings).To(BeEmpty())
+	}, SpecTimeout(timeout))
+
+	It("reads the claim and the autoscaler of a worker, or says that it may not", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "adopt-worker")
+		createDeployment(ctx, ns, "consumer", func(d *appsv1.Deployment) {
+			withCommand(d)
+			d.Spec.Template.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"},
+			}}}
+		})
+		Expect(admin.CoreV1().PersistentVolumeClaims(ns).Create(ctx, &corev1.PersistentVolumeClaim{
+			ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
+				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+				Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": resource.MustParse("1")}},
+			},
+		}, metav1.CreateOptions{})).Error().NotTo(HaveOccurred())
+		autoscalers := admin.AutoscalingV2().HorizontalPodAutoscalers(ns)
+		Expect(autoscalers.Create(ctx, &autoscalingv2.HorizontalPodAutoscaler{
+			ObjectMeta: metav1.ObjectMeta{Name: "consumer"}, Spec: autoscalingv2.HorizontalPodAutoscalerSpec{
+				ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{
+					APIVersion: "apps/v1", Kind: "Deployment", Name: "consumer",
+				}, MaxReplicas: 9,
+			},
+		}, metav1.CreateOptions{})).Error().NotTo(HaveOccurred())
+
+		token := reader(ctx, ns)
+		Expect(admin.RbacV1().Roles(ns).Update(ctx, &rbacv1.Role{
+			ObjectMeta: metav1.ObjectMeta{Name: "reader"}, Rules: []rbacv1.PolicyRule{{
+				APIGroups: []string{"", "apps"}, Resources: []string{"deployments", "services"}, Verbs: []string{"get", "list"},
+			}},
+		}, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
+		Eventually(func() string { return podleaseAs(ctx, token, ns, "adopt", "deployment/consumer").stdout }).
+			WithContext(ctx).WithTimeout(timeout).Should(ContainSubstring("not checked: list persistentvolumeclaims"))
+
+		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/consumer", "-o=json"))
+		Expect(plan.Warnings).To(ContainElement(ContainSubstring("claim data is ReadWriteOnce")))
+		plan.apply(ctx)
+		Expect(get(ctx, ns, "consumer").Spec.Strategy.Type).To(Equal(appsv1.RecreateDeploymentStrategyType))
+		Expect(autoscalers.Get(ctx, "consumer", metav1.GetOptions{})).To(HaveField("Spec.MaxReplicas", int32(1)))
+	}, SpecTimeout(timeout))
+})
