@@ -60,6 +60,7 @@ metadata: {name: early, namespace: default, annotations: {podlease.io/mode: work
 spec: {containers: [{name: app, image: app}]}`)
 	i.Expect(i.tryInstall(parent, "--reset-values")).To(MatchError(ContainSubstring("installing.podlease.io")))
 	i.admits(i.injected(podWith("true", "")), i.injected(withMode(podWith("", ""))))
-	i.Expect(i.create(withMode(i.injected(podWith("true", ""))))).To(MatchError(ContainSubstring("installing.podlease.io")))
+	i.Expect(i.create(withMode(i.injected(podWith("true", ""))))).
+		To(MatchError(ContainSubstring("installing.podlease.io")))
 	i.kubectl("delete", "validatingwebhookconfiguration", "podlease-installing")
 }

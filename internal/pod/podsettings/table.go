@@ -162,7 +162,8 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Forward, Author: User, Default: "–",
-		Meaning: "Every Pod passes the connections to these TCP ports to the active Pod's app, see [Ports](../traffic.md#ports).",
+		Meaning: "Every Pod passes the connections to these TCP ports to the active Pod's app, " +
+			"see [Ports](../traffic.md#ports).",
 		Allowed: "up to 16 of `NAME`, `NAME:PORT` or `NAME:PORT:PEER`, separated by commas; numbers from `1024` to `32767`",
 		check:   checkForward, maxLength: 512,
 	},
