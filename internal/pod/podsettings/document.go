@@ -31,16 +31,13 @@ An annotation of your own overrides the mode's default. The webhook writes the d
 const settingsNotes = `
 ### The default lock name
 
-The default lock name has the namespace of the Pod and one of these names:
+After the namespace comes the name of the Pod's Deployment, Rollout, StatefulSet, DaemonSet or
+CronJob, else of any other owner. A Pod without an owner uses its name, or its 'generateName' without
+the last '-'.
 
-1. the Deployment, Rollout, StatefulSet, DaemonSet or CronJob that the Pod belongs to
-2. a Job without a CronJob, or any other owner of the Pod
-3. without an owner: the name of the Pod, or its 'generateName' without the last '-'
-
-Some owners get a new name with each revision or run, such as the ReplicationControllers of a
-DeploymentConfig and the Jobs of a KEDA ScaledJob. Their Pods exclude each other only if you set
-'podlease.io/lock'. If podlease cannot know that the name stays, the webhook and 'podlease doctor'
-warn.
+Set 'podlease.io/lock' if the owner gets a new name with each revision or run, as under a
+DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each other. The webhook and
+'podlease doctor' warn if the name may change.
 
 ### Pods that the webhook refuses
 
@@ -60,7 +57,7 @@ warn.
 
 - 'auto': the Pod's own probes [decide which Pod is active](../lifecycle.md).
 - An address: the sidecar checks only this address, every second. After three failures, the Pod
-  releases the lease. It does not contend until the app is healthy.
+  releases the lease until the app is healthy.
 - 'off': the sidecar ignores the app's health.
 
 ### readiness
@@ -79,15 +76,12 @@ warn.
 
 ### command
 
-The webhook cannot read images. If a chart gives the app's container no 'command', write the image's
-command here: '["/docker-entrypoint.sh", "nginx", "-g", "daemon off;"]', or '/bin/prometheus'.
+The webhook cannot read images, but ['podlease adopt'](tool.md) finds this value. It is the image's
+'Entrypoint' ('crane config IMAGE'), followed by its 'Cmd' if the container has no 'args'. With 'args'
+and no 'Entrypoint', it is 'env'.
 
-1. Run 'crane config IMAGE' or 'docker image inspect IMAGE', and take its 'Entrypoint'.
-2. If the container has no 'args', add the image's 'Cmd'.
-3. If the container has 'args' and the image has no 'Entrypoint', use 'env'.
-
-The value acts like the container's 'command': 'args' follow it, and Kubernetes replaces '$(NAME)'.
-A container's own 'command' has priority. Check the value when you update the image.
+The container's 'args' follow the value, and Kubernetes replaces '$(NAME)'. A container's own
+'command' has priority. Check the value when you update the image.
 `
 
 // Markdown returns the documentation of all keys.

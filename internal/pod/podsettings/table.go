@@ -102,14 +102,14 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Readiness, Author: User, Builtin: annotations.ReadinessParticipating,
-		Meaning: "When the Pod is Ready, see below.",
+		Meaning: "When the Pod is [Ready](#readiness).",
 		Values: []string{
 			annotations.ReadinessParticipating, annotations.ReadinessActive, annotations.ReadinessGate, annotations.None,
 		},
 	},
 	{
 		Name: annotations.OnLoss, Author: User, Builtin: annotations.None,
-		Meaning: "How the containers react when the Pod loses the lease, see below.",
+		Meaning: "The containers' [reaction](#on-loss) to a lost lease.",
 		Values:  []string{annotations.None, annotations.OnLossRestart, annotations.OnLossExit, annotations.OnLossExec},
 	},
 	{
@@ -121,7 +121,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Command, Author: User, Default: "–",
-		Meaning: "With `on-loss: exec`: the `command` of an app container that has none, see below.",
+		Meaning: "With `on-loss: exec`: the `command` of an app container that has none.",
 		Allowed: "a JSON array of strings, or plain words", check: checkCommand, maxLength: maxCommand,
 	},
 	{
@@ -136,8 +136,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.RunID, Author: User, Default: "–",
-		Meaning: "With `on-loss: exec`, in the Pods of a CronJob: each scheduled time succeeds once, " +
-			"see [Run a CronJob once](../cron.md).",
+		Meaning: "With `on-loss: exec`, in a CronJob: each scheduled time [succeeds once](../cron.md).",
 		Values: []string{annotations.RunIDSchedule},
 	},
 	{
@@ -162,8 +161,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Forward, Author: User, Default: "–",
-		Meaning: "Every Pod passes the connections to these TCP ports to the active Pod's app, " +
-			"see [Ports](../traffic.md#ports).",
+		Meaning: "The [TCP ports](../traffic.md#ports) whose connections reach the active Pod's app.",
 		Allowed: "up to 16 of `NAME`, `NAME:PORT` or `NAME:PORT:PEER`, separated by commas; numbers from `1024` to `32767`",
 		check:   checkForward, maxLength: 512,
 	},
@@ -184,9 +182,8 @@ var table = []Key{
 	},
 	{
 		Name: annotations.StepDown, Author: Live, Default: "–",
-		Meaning: "Each new value makes the Pod, if it is active, hand over once. " +
-			"It then does not contend for 5 s, or for 0.4 × ttl + 1 s if that is longer. " +
-			"After a value that begins with `failed/`, the app has only the stop budget.",
+		Meaning: "Each new value makes an active Pod hand over, and not contend for 0.4 × ttl + 1 s, at least 5 s. " +
+			"After `failed/…`, the app has only the stop budget.",
 		Allowed: "any text, for example a time",
 	},
 	{
@@ -216,13 +213,13 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Status, Author: Podlease,
-		Meaning: "A description of the injected containers and settings, as JSON.",
+		Meaning: "The injected containers and settings, as JSON.",
 	},
 	{Name: annotations.FencingToken, Author: Podlease, Meaning: "The fencing token of the term, while the Pod is active."},
 	{Name: annotations.ActiveSince, Author: Podlease, Meaning: "When the term began, while the Pod is active."},
 	{
 		Name: annotations.Lowered, Author: Podlease,
-		Meaning: "Why the controller [ranks the Pod lower](../internals/controller.md#priorities), while the reason applies.",
+		Meaning: "Why the controller [ranks the Pod lower](../internals/controller.md#priorities).",
 	},
 	{Name: annotations.PriorityLimit, Author: Podlease, Meaning: "The highest priority of a lowered Pod."},
 	{
@@ -239,8 +236,8 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Turn, Author: Podlease,
-		Meaning: "During `podlease step-down --to`: whether the standby contends `first` or `last`, whatever its " +
-			"priority is. Each value counts for the grace period plus two minutes.",
+		Meaning: "From `podlease step-down --to`: the standby contends `first` or `last`, despite its priority, " +
+			"for the grace period plus two minutes.",
 	},
 	{
 		Name: annotations.Reason, Author: Podlease,
