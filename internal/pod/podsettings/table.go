@@ -137,7 +137,7 @@ var table = []Key{
 	{
 		Name: annotations.RunID, Author: User, Default: "–",
 		Meaning: "With `on-loss: exec`, in a CronJob: each scheduled time [succeeds once](../cron.md).",
-		Values: []string{annotations.RunIDSchedule},
+		Values:  []string{annotations.RunIDSchedule},
 	},
 	{
 		Name: annotations.HTTPPort, Author: User, Builtin: "8484",
