@@ -73,7 +73,8 @@ func writeFile(t *testing.T, name, text string) string {
 func logIn(t *testing.T, host, password string) {
 	t.Helper()
 	auth := base64.StdEncoding.EncodeToString([]byte("user:" + password))
-	t.Setenv("DOCKER_CONFIG", filepath.Dir(writeFile(t, "config.json", fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, host, auth))))
+	file := writeFile(t, "config.json", fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, host, auth))
+	t.Setenv("DOCKER_CONFIG", filepath.Dir(file))
 }
 
 // startRegistry returns the address of a registry that needs the password secret.
@@ -191,7 +192,8 @@ func TestAdoptQuotesTheUsersTextForAShell(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "sh", "-c", `kubectl() { printf '%s\n' "$@"; }; `+plan.Steps[n].Commands[0]).Output()
+	const printWords = `kubectl() { printf '%s\n' "$@"; }; `
+	out, err := exec.CommandContext(ctx, "sh", "-c", printWords+plan.Steps[n].Commands[0]).Output()
 	if err != nil {
 		t.Fatal(err)
 	}

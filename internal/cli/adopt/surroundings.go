@@ -33,7 +33,8 @@ func (p *planner) warnAboutSurroundings() {
 	}
 	others := slices.DeleteFunc(podplan.OwnContainers(p.today.Pod), func(c string) bool { return c == p.today.AppName() })
 	if len(others) > 0 {
-		p.warn("podlease stops only container %q: %s also runs in each standby", p.today.AppName(), strings.Join(others, ", "))
+		p.warn("podlease stops only container %q: %s also runs in each standby",
+			p.today.AppName(), strings.Join(others, ", "))
 	}
 	if p.shape.batch() {
 		return

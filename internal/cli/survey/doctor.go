@@ -210,7 +210,8 @@ func (e *examination) quarantine(first reply) {
 			"allow the user to run INFO (+info): otherwise the node grants a new lease only on a connection that is older "+
 				"than the quarantine")
 	case left > 0:
-		e.health.add(QuarantineCheck, Warning, fmt.Sprintf("up for %v, less than the quarantine of %v", up, e.lease.Quarantine),
+		e.health.add(QuarantineCheck, Warning,
+			fmt.Sprintf("up for %v, less than the quarantine of %v", up, e.lease.Quarantine),
 			fmt.Sprintf("wait: the node grants new leases in %v", left))
 	default:
 		e.health.add(QuarantineCheck, Fit, fmt.Sprintf("up for %v", up), "")
