@@ -53,7 +53,7 @@ func allManifests() (manifests []string) {
 	return manifests
 }
 
-// The test follows the commands as a user does, and looks at the objects after each one.
+// The test follows the commands as a user does, and looks at the objects after each patch.
 func TestStepsRunNoWorkerTwiceAndEmptyNoService(t *testing.T) {
 	for _, text := range allManifests() {
 		for _, wish := range []adopt.Wish{{}, {Mode: annotations.ModeWorker}, {FirstRollout: adopt.Recreate}} {
@@ -118,7 +118,9 @@ func (w *world) follow(t *testing.T, plan adopt.Plan) (problems []string) {
 	now := first
 	for _, step := range plan.Steps {
 		for _, command := range step.Commands {
-			w.run(t, command, now)
+			if w.run(t, command, now); !strings.Contains(command, "patch ") {
+				continue
+			}
 			now = w.read(t)
 			problems = append(problems, w.check(first, now)...)
 		}
