@@ -1,6 +1,6 @@
-# A workload with the sidecar, written by hand. The controller adds the same sidecar to
-# annotated Pods. The cluster needs the images of podlease-sidecar and of the sample app
-# (`make image sample-image`).
+# A workload with the sidecar, written by hand, for a cluster without podlease's controller.
+# With the controller, podlease.io/mode replaces all this: see docs/recipes.md.
+# The cluster needs the images of podlease-sidecar and of the sample app (`make image sample-image`).
 #
 #   kubectl apply -k config/samples
 #   kubectl -n podlease-sample get pods -L podlease.io/role

@@ -30,8 +30,7 @@ spec:
     metadata:
       labels: {app: beat}
       annotations:
-        podlease.io/inject: "true"
-        podlease.io/on-loss: exec
+        podlease.io/mode: worker
     spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:

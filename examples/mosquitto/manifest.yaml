@@ -19,8 +19,7 @@ spec:
     metadata:
       labels: {app: mosquitto}
       annotations:
-        podlease.io/inject: "true"
-        podlease.io/forward: mqtt
+        podlease.io/mode: server
     spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:

@@ -34,8 +34,7 @@ spec:
     metadata:
       labels: {app: nginx}
       annotations:
-        podlease.io/inject: "true"
-        podlease.io/forward: http
+        podlease.io/mode: server
     spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:

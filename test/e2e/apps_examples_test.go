@@ -29,7 +29,7 @@ func mosquittoExample(a *app) {
 }
 
 func mosquittoUnderExec(a *app) {
-	a.apply(mosquittoManifest, underExec, "template: {metadata: {annotations: {podlease.io/forward: null}}}")
+	a.apply(mosquittoManifest, annotation("mode: worker"))
 	a.kubectl("set", "selector", "service/mosquitto", "app=mosquitto,podlease.io/role=active")
 	a.expectOneBroker()
 }
