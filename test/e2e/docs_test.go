@@ -5,7 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -20,31 +22,50 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 	BeforeAll(func(ctx context.Context) {
 		uninstall(ctx) // if an earlier run was interrupted
 		DeferCleanup(func(ctx context.Context) {
-			kubectl(ctx, "delete", "deployment,service", "orders", "hello", "--ignore-not-found")
+			kubectl(ctx, "delete", "deployment,service", "counter", "hello", "--ignore-not-found")
 			uninstall(ctx)
 		})
 	}, NodeTimeout(timeout))
 
-	It("adds podlease to a running Deployment, and removes it again", smoke, func(ctx context.Context) {
-		w := workload{"default", "orders"}
-		w.deploy(ctx, 3)
-		kubectl(ctx, "expose", "deployment", "orders", "--port=80", "--target-port=8080")
-		w.rolledOut(ctx, "deployment")
-		follow(ctx, "README.md", "Install", "Quick start in Kubernetes")
-		w.waitReply(ctx, true)
-		follow(ctx, "docs/adopt.md", "Before you start", "Go back")
-		w.waitReply(ctx, false)
-	}, SpecTimeout(3*timeout))
+	It("installs podlease in the README, and one replica of its manifest works", smoke, func(ctx context.Context) {
+		blocks := blocksOf("README.md")
+		manifest := slices.IndexFunc(blocks, func(b markdown.Block) bool { return b.Language == "yaml" })
+		commands := slices.IndexFunc(blocks, func(b markdown.Block) bool {
+			return b.Language == "sh" && strings.Contains(b.Code, "make install")
+		})
+		Expect([]int{manifest, commands}).NotTo(ContainElement(-1), "the README needs a manifest and make install")
+		Expect(os.ReadFile("../../docs/snippets/worker.yaml")).To(ContainSubstring(blocks[manifest].Code))
+		shell(ctx, blocks[commands].Code)
+		expectOneCounter(ctx)
+	}, SpecTimeout(5*timeout))
 
-	It("shows a hand-over in the tutorial", smoke, func(ctx context.Context) {
-		follow(ctx, "docs/tutorial.md", "Install podlease", "Start an app", "Make one Pod active")
-		workload{"default", "hello"}.waitReply(ctx, true) // a reader is slower than the endpoints
-		output := follow(ctx, "docs/tutorial.md", "Delete the active Pod", "Clean up")
-		replies := regexp.MustCompile(`"name":"(.*)","active":true`).FindAllStringSubmatch(output, -1)
-		Expect(replies).To(HaveLen(2))
-		Expect(replies[0][1]).NotTo(Equal(replies[1][1]), "the same Pod answers after its deletion")
-	}, SpecTimeout(3*timeout))
+	It("shows two hand-overs in the tutorial", smoke, func(ctx context.Context) {
+		if !strings.Contains(helm(ctx, "list", "--short"), "podlease") { // the tutorial also creates a cluster
+			shell(ctx, "make install")
+		}
+		expectTwo := func(pattern string, headings ...string) {
+			GinkgoHelper()
+			output, pods := follow(ctx, "docs/tutorial.md", headings...), []string{}
+			for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(output, -1) {
+				pods = append(pods, match[1])
+			}
+			Expect(slices.Compact(pods)).To(HaveLen(2), output)
+		}
+		expectTwo(`\[pod/(.*)/app\] step`, "Start a worker", "Delete the active Pod")
+		expectTwo(`"name":"(.*)","active":true`, "Start a server", "Hand over", "Clean up")
+	}, SpecTimeout(5*timeout))
 })
+
+// expectOneCounter expects that both Pods of docs/snippets/worker.yaml run, and that one counts.
+func expectOneCounter(ctx context.Context) {
+	GinkgoHelper()
+	w := workload{"default", "counter"}
+	w.rolledOut(ctx, "deployment")
+	w.waitRunning(ctx, 2)
+	logs := func() string { return w.kubectl(ctx, "logs", "--selector=app=counter", "--container=app", "--tail=-1") }
+	Eventually(logs).WithContext(ctx).WithTimeout(timeout).WithPolling(time.Second).Should(ContainSubstring("step 2\n"))
+	Expect(strings.Count(logs()+"\n", "step 1\n")).To(Equal(1), "Pods that count")
+}
 
 // waitReply waits until a Pod with this role answers requests to the workload's Service.
 func (w workload) waitReply(ctx context.Context, active bool) {
@@ -60,9 +81,7 @@ func (w workload) waitReply(ctx context.Context, active bool) {
 // code block without a language shows the output of the commands above it.
 func follow(ctx context.Context, document string, headings ...string) string {
 	GinkgoHelper()
-	text, err := os.ReadFile("../../" + document)
-	Expect(err).NotTo(HaveOccurred())
-	blocks := markdown.Blocks(string(text))
+	blocks := blocksOf(document)
 	var all, last string
 	for _, heading := range headings {
 		ran := false
@@ -81,8 +100,15 @@ func follow(ctx context.Context, document string, headings ...string) string {
 	return all
 }
 
+func blocksOf(document string) []markdown.Block {
+	GinkgoHelper()
+	text, err := os.ReadFile("../../" + document)
+	Expect(err).NotTo(HaveOccurred())
+	return markdown.Blocks(string(text))
+}
+
 // shell runs commands in the root of the repository. The chart uses the images that the cluster
-// has.
+// has, and make install sets a short quarantine.
 func shell(ctx context.Context, commands string) string {
 	GinkgoHelper()
 	By(commands)
@@ -90,6 +116,7 @@ func shell(ctx context.Context, commands string) string {
 	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c",
 		strings.ReplaceAll(commands, "charts/podlease", withImages))
 	cmd.Dir = "../.."
+	cmd.Env = append(os.Environ(), "HELMFLAGS=--set "+strings.Join(quickRedis, ","))
 	output, err := cmd.CombinedOutput()
 	Expect(err).NotTo(HaveOccurred(), "%s\n%s", commands, output)
 	return string(output)
