@@ -32,6 +32,14 @@ func (o outcome) String() string {
 	return fmt.Sprintf("%g s; %s requests failed", o.median(), o.failed)
 }
 
+// cell adds the name if the head of the README's column does not say it.
+func (o outcome) cell() string {
+	if strings.HasSuffix(o.name, "podlease") {
+		return o.String()
+	}
+	return fmt.Sprintf("%v (%s)", o, strings.TrimPrefix(o.name, "podlease, "))
+}
+
 // event is a group of the plot. Its first outcome is without podlease.
 type event struct {
 	title    string
@@ -45,11 +53,14 @@ func events(t *testing.T) []event {
 	t.Helper()
 	all := []event{
 		{"A worker's machine dies", deaths(t), true},
-		{"A server's machine dies; without podlease, all three replicas serve", sideBySide(t, "machine-holder"), true},
-		{"Rollout of a worker; without podlease, the old and the new Pod overlap", sideBySide(t, "stop-rollout"), true},
-		{"Rollout of a server with requests of 6 s; the same overlap", sideBySide(t, "forward-long-rollout"), true},
+		{"A server's machine dies (without podlease, all three replicas serve)", sideBySide(t, "machine-holder"), true},
+		{"Rollout of a worker (without podlease, two Pods overlap)", sideBySide(t, "stop-rollout"), true},
+		{
+			"Rollout of a server with requests of 6 s (without podlease, both replicas serve)",
+			sideBySide(t, "forward-long-rollout"), true,
+		},
 		{"Eviction of a server's only Pod", sideBySide(t, "forward-evict-one"), false},
-		{"A standby's machine dies; without podlease, one replica serves elsewhere", sideBySide(t, "machine-standby"), false},
+		{"A standby's machine dies (without podlease, one replica serves elsewhere)", sideBySide(t, "machine-standby"), false},
 		{"Release of a server that never listens", sideBySide(t, "trial-startup-probe"), false},
 	}
 	return slices.DeleteFunc(all, func(e event) bool { return len(e.outcomes) == 0 })
@@ -121,6 +132,22 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 		}
 	}
 	expectGenerated(t, "docs/benchmarks/clients.svg", p.SVG())
+}
+
+// The README compares the first outcome of an event with the first one of podlease.
+func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
+	const head = "| event | without podlease | with podlease |\n| --- | --- | --- |\n"
+	before, rest, found := strings.Cut(read(t, root+"/README.md"), head)
+	if !found {
+		t.Fatalf("README.md has no table that begins with\n%s", head)
+	}
+	var rows strings.Builder
+	for _, e := range events(t) {
+		if ours := slices.IndexFunc(e.outcomes, withPodlease); e.headline && ours > 0 {
+			fmt.Fprintf(&rows, "| %s | %s | %s |\n", e.title, e.outcomes[0].cell(), e.outcomes[ours].cell())
+		}
+	}
+	expectGenerated(t, "README.md", before+head+rows.String()+rest[strings.Index(rest, "\n## "):])
 }
 
 func expectGenerated(t *testing.T, path, want string) {
