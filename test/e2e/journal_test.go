@@ -1,0 +1,114 @@
+package e2e_test
+
+import (
+	"bufio"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	. "github.com/onsi/gomega"
+)
+
+// entry is a line that the sample app has printed while it counts.
+type entry struct {
+	at  time.Time
+	pod string
+	// stopped is true for the line after the last step.
+	stopped bool
+}
+
+// journal has the entries of all Pods of an app, also of those that are gone.
+type journal struct {
+	*app
+	mu      sync.Mutex
+	entries []entry
+}
+
+// record follows the logs of the app's Pods until the story ends.
+func (a *app) record() *journal {
+	j := &journal{app: a}
+	ctx, followed := a.ctx, map[string]bool{}
+	a.clients.Go(func() {
+		for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
+			pods, err := client.CoreV1().Pods(a.namespace).List(ctx, metav1.ListOptions{})
+			if err != nil {
+				continue
+			}
+			for _, pod := range pods.Items {
+				for _, c := range pod.Status.ContainerStatuses {
+					if c.State.Running != nil && !followed[c.ContainerID] {
+						followed[c.ContainerID] = j.follow(pod.Name, c.Name)
+					}
+				}
+			}
+		}
+	})
+	return j
+}
+
+// follow reports whether it has begun to read the log of a container.
+func (j *journal) follow(pod, container string) bool {
+	options := &corev1.PodLogOptions{Container: container, Follow: true, Timestamps: true}
+	log, err := client.CoreV1().Pods(j.namespace).GetLogs(pod, options).Stream(j.ctx)
+	if err != nil {
+		return false
+	}
+	j.clients.Go(func() {
+		defer func() { _ = log.Close() }()
+		for lines := bufio.NewScanner(log); lines.Scan(); {
+			stamp, text, _ := strings.Cut(lines.Text(), " ")
+			at, err := time.Parse(time.RFC3339Nano, stamp)
+			if err == nil && (text == "stopped" || strings.HasPrefix(text, "step ")) {
+				j.mu.Lock()
+				j.entries = append(j.entries, entry{at, pod, text == "stopped"})
+				j.mu.Unlock()
+			}
+		}
+	})
+	return true
+}
+
+func (j *journal) sorted() []entry {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.SortedFunc(slices.Values(j.entries), func(x, y entry) int { return x.at.Compare(y.at) })
+}
+
+// workers returns the Pods that have begun steps after a time, one after the other.
+func (j *journal) workers(after time.Time) (pods []string) {
+	for _, e := range j.sorted() {
+		if e.at.After(after) && !e.stopped {
+			pods = append(pods, e.pod)
+		}
+	}
+	return slices.Compact(pods)
+}
+
+// worker waits until a Pod, other than those in except, begins a step. It returns that Pod.
+func (j *journal) worker(except ...string) (pod string) {
+	now := time.Now()
+	j.Eventually(func(g Gomega) {
+		pods := j.workers(now)
+		g.Expect(pods).NotTo(BeEmpty(), "no Pod works")
+		pod = pods[len(pods)-1]
+		g.Expect(except).NotTo(ContainElement(pod))
+	}).Should(Succeed())
+	return pod
+}
+
+// expectTurns expects that each Pod has finished its last step before another one began its first.
+func (j *journal) expectTurns() {
+	working := ""
+	for _, e := range j.sorted() {
+		j.Expect(working).To(BeElementOf("", e.pod), "%s works at %v, before the other Pod has finished", e.pod, e.at)
+		working = e.pod
+		if e.stopped {
+			working = ""
+		}
+	}
+	j.note("Pods that worked, one after the other: %d", len(j.workers(time.Time{})))
+}
