@@ -74,7 +74,8 @@ var sizes = []int{3, 3, 3, 5, 3, 3, 3, 1}
 // about four seconds, and Ginkgo may run several seeds in parallel.
 func seedCount() uint64 {
 	suite, _ := GinkgoConfiguration()
-	return *seeds + uint64(suite.ParallelTotal)*uint64(*moreSeeds/(*seedLength+4*time.Second))
+	perSeed := 2 * (*seedLength + 4*time.Second) // every second seed also has two specs with commands
+	return *seeds + uint64(suite.ParallelTotal)*uint64(*moreSeeds/perSeed)
 }
 
 var _ = Describe("Many kinds of faults at random", func() {
