@@ -87,7 +87,7 @@ func consumerRecipe(a *app) {
 }
 
 func serverRecipe(a *app) {
-	a.Expect(a.applyRecipe("A server")).To(BeEmpty())
+	a.Expect(a.applyRecipe("A server")).To(HaveExactElements(ContainSubstring("NetworkPolicy")))
 	a.rolledOut()
 	a.visit("/")
 	first := a.server()
