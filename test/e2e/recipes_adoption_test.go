@@ -43,6 +43,7 @@ func (a *app) adopt(name string) {
 			a.shell(commands)
 		}
 	}
+	a.rolledOut()
 	standbys := func() string { return a.kubectl("get", "pods", "--selector=podlease.io/role=standby", "--output=name") }
 	a.Eventually(standbys).Should(HavePrefix("pod/"), out)
 }
