@@ -379,6 +379,24 @@ var _ = Describe("A workload", func() {
 			ContainSubstring("put it under spec.template.metadata.annotations")))
 	})
 
+	It("gets a warning with the modes until something follows the role", func(ctx SpecContext) {
+		ns := namespace(ctx)
+		c, w := withWarnings()
+		d := &appsv1.Deployment{ObjectMeta: in(ns, "x"), Spec: appsv1.DeploymentSpec{
+			Selector: selector, Template: template("app-health", "off"),
+		}}
+		d, err := c.AppsV1().Deployments(ns).Create(ctx, d, metav1.CreateOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		Expect(w.String()).To(ContainSubstring(`set podlease.io/mode to one of "worker"`))
+		w.Reset()
+		Expect(admin.CoreV1().Services(ns).Create(ctx, &corev1.Service{ObjectMeta: in(ns, "x"), Spec: corev1.ServiceSpec{
+			Selector: map[string]string{"podlease.io/role": "active"}, Ports: []corev1.ServicePort{{Port: 80}},
+		}}, metav1.CreateOptions{})).Error().NotTo(HaveOccurred())
+		d.Spec.Template.Spec.Containers[0].Image = "app:2"
+		Expect(c.AppsV1().Deployments(ns).Update(ctx, d, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
+		Expect(w.String()).To(BeEmpty())
+	})
+
 	It("gets the hint about its Service once, with on-loss: exec", func(ctx SpecContext) {
 		c, w := withWarnings()
 		deployments := c.AppsV1().Deployments(namespace(ctx))

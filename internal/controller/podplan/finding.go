@@ -23,6 +23,7 @@ const (
 	TrialGap         FindingKind = "trial-gap"
 	MeshRedirect     FindingKind = "mesh-redirect"
 	UpdateStalls     FindingKind = "update-stalls"
+	LeaseNotObeyed   FindingKind = "lease-not-obeyed"
 
 	BypassesForwarder FindingKind = "service-bypasses-forwarder"
 	ForwarderGap      FindingKind = "forwarder-gap"
@@ -31,6 +32,7 @@ const (
 	HealthCheckLost   FindingKind = "load-balancer-health-check"
 	WaitsForProbe     FindingKind = "forwarder-waits-for-probe"
 	ForwarderPorts    FindingKind = "forwarder-ports"
+	MetricsForwarded  FindingKind = "metrics-forwarded"
 )
 
 func (f Finding) String() string { return f.Problem + ": " + f.Remedy }

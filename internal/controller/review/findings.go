@@ -21,7 +21,7 @@ type Cluster struct {
 	Minor int
 	// RoleLabel is the key of the role label; empty means the default.
 	RoleLabel string
-	// Services may be from any namespace. The webhook reads them only for a workload that forwards.
+	// Services may be from any namespace. The webhook reads them only if [Workload.NeedsServices].
 	Services []*corev1.Service
 }
 
@@ -29,8 +29,7 @@ func (c Cluster) roleLabel() string { return cmp.Or(c.RoleLabel, annotations.Rol
 
 // Findings checks a workload. It needs no settings of the installation.
 func (w Workload) Findings(c Cluster) []podplan.Finding {
-	meta := podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
-	if wanted, _ := podsettings.Wanted(meta); !wanted {
+	if !w.wantsSidecar() {
 		return w.misplaced()
 	}
 	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),
@@ -67,14 +66,17 @@ func (w Workload) selectorHasRole(c Cluster) []podplan.Finding {
 }
 
 // reachesStandbys finds Services that send connections to standbys on which no command runs. It
-// ignores headless Services, which give each Pod a name.
+// ignores headless Services, which give each Pod a name, and a metrics port beside the forwarder,
+// whose Service must select all Pods.
 func (w Workload) reachesStandbys(c Cluster) []podplan.Finding {
 	if !w.standbysAreReadyAndIdle() {
 		return nil
 	}
 	var out []podplan.Finding
 	for _, s := range c.Services {
-		direct := func(p corev1.ServicePort) bool { return w.mayReachApp(p) && !w.isForwarded(s, p) }
+		direct := func(p corev1.ServicePort) bool {
+			return w.mayReachApp(p) && !w.isForwarded(s, p) && (!w.Forwards() || !w.isForMetrics(s, p))
+		}
 		if w.selectedBy(s, c) && s.Spec.Selector[c.roleLabel()] == "" && s.Spec.ClusterIP != corev1.ClusterIPNone &&
 			slices.ContainsFunc(s.Spec.Ports, direct) {
 			out = append(out, w.standbysRefuse("Service "+s.Name, c)...)
@@ -110,9 +112,12 @@ func (w Workload) listens() bool {
 func (w Workload) standbysAreReadyAndIdle() bool { return w.jobSpec == nil && w.Exec && !w.Gated }
 
 // selectedBy reports whether the Service selects the workload's active Pod.
-func (w Workload) selectedBy(s *corev1.Service, c Cluster) bool {
-	active := labels.Merge(w.Template.Labels, labels.Set{c.roleLabel(): annotations.RoleActive})
-	return s.Namespace == w.Namespace && len(s.Spec.Selector) > 0 &&
+func (w Workload) selectedBy(s *corev1.Service, c Cluster) bool { return c.selects(s, w.Pod) }
+
+// selects reports whether the Service selects the Pod while it is active.
+func (c Cluster) selects(s *corev1.Service, pod *corev1.Pod) bool {
+	active := labels.Merge(pod.Labels, labels.Set{c.roleLabel(): annotations.RoleActive})
+	return s.Namespace == pod.Namespace && len(s.Spec.Selector) > 0 &&
 		labels.SelectorFromSet(s.Spec.Selector).Matches(active)
 }
 

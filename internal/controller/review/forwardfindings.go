@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -23,7 +22,8 @@ func (w Workload) forwarding(c Cluster) []podplan.Finding {
 	if !w.Forwards() {
 		return nil
 	}
-	return slices.Concat(w.bypasses(c), w.otherPorts(c), w.hiddenStandbys(c), w.unreadyClients(c), w.shortGrace())
+	return slices.Concat(w.bypasses(c), w.otherPorts(c), w.hiddenStandbys(c), w.unreadyClients(c), w.shortGrace(),
+		w.forwardedMetrics())
 }
 
 func (w Workload) services(c Cluster) []*corev1.Service {
@@ -98,8 +98,7 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 			continue
 		}
 		for _, p := range s.Spec.Ports {
-			if !forwarded(p) && p.TargetPort.StrVal != podview.PortName &&
-				!strings.Contains(p.Name+p.TargetPort.StrVal, "metrics") {
+			if !forwarded(p) && p.TargetPort.StrVal != podview.PortName && !w.isForMetrics(s, p) {
 				out = append(out, podplan.Found(podplan.PortNotForwarded,
 					fmt.Sprintf("add it to %s, or move it to a Service that selects %s: %s",
 						annotations.Forward, c.roleLabel(), annotations.RoleActive),

@@ -109,7 +109,7 @@ func Check(w Workload, settings injection.Settings, services ...*corev1.Service)
 	if trial.Pod == nil {
 		return result
 	}
-	result.Warnings = append(result.Warnings, w.healthWarnings()...)
+	result.Warnings = slices.Concat(result.Warnings, podplan.Texts(w.Unobeyed(cluster)), w.healthWarnings())
 	result.Hints = podplan.Texts(w.serviceHints(cluster))
 	result.Hints = append(result.Hints, podplan.Texts(injection.MeshFindings(trial.Pod, services...))...)
 	if refused := cmp.Or(w.checkReadiness(), w.checkRun()); refused != nil {

@@ -32,7 +32,7 @@ func check(t *testing.T, object any) review.Result {
 	if !ok {
 		t.Fatalf("%T is not known", object)
 	}
-	return review.Check(w, settings())
+	return review.Check(w, settings(), selecting(annotations.Role, annotations.RoleActive))
 }
 
 func deployment(replicas int32, unavailable any, pairs ...string) *appsv1.Deployment {

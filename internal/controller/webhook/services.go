@@ -17,11 +17,11 @@ const (
 	mostLookUps    = 4 // at once
 )
 
-// services returns the Services beside a workload that forwards, or nil if it cannot read them now.
+// services returns the Services beside a workload that needs them, or nil if it cannot read them.
 // A cache would hold all Services of the cluster, and could lack those of the same apply.
 func (w *Workloads) services(ctx context.Context, workload review.Workload) (out []*corev1.Service) {
 	namespace := workload.Namespace
-	if !workload.Forwards() || namespace == "" {
+	if !workload.NeedsServices() || namespace == "" {
 		return nil
 	}
 	defer w.lookUps.Add(-1)

@@ -268,7 +268,8 @@ func review(t *testing.T, kind string, now, before any) admission.Response {
 	if before != nil {
 		request.Operation, request.OldObject = admissionv1.Update, raw(t, before)
 	}
-	w := &webhook.Workloads{Conflicts: noConflict, Settings: settings(), Quorums: &quorums{}, Log: logr.Discard()}
+	w := &webhook.Workloads{Conflicts: noConflict, Settings: settings(), Quorums: &quorums{}, Log: logr.Discard(),
+		Live: fake.NewClientBuilder().Build()}
 	return w.Handle(t.Context(), request)
 }
 

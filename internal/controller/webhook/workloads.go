@@ -26,7 +26,7 @@ type Workloads struct {
 	Settings  injection.Settings
 	Quorums   Quorums
 	Conflicts Conflicts
-	// Live lists the Services of a workload that forwards.
+	// Live lists the Services beside a workload.
 	Live client.Reader
 	Log  logr.Logger
 
