@@ -16,7 +16,7 @@ import (
 // clusterReport has the state of the locks, from the sidecars and the Pods.
 type clusterReport struct {
 	Locks []cluster.Lock `json:"locks"`
-	// Notes tell users which information is missing.
+	// Notes tell users which information is missing, and which locks have no effect.
 	Notes []string `json:"notes,omitempty"`
 }
 
@@ -31,9 +31,12 @@ func fromCluster(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, n
 		r.Notes = append(r.Notes, fmt.Sprintf("you have no permission to query the sidecars in namespace %s, so only "+
 			"the Pods' labels are known: ask an administrator for the right to get pods/proxy there", namespace))
 	}
+	for _, finding := range k.Unobeyed(ctx, candidates, answers) {
+		r.Notes = append(r.Notes, finding.String())
+	}
 	if len(candidates) == 0 {
 		r.Notes = append(r.Notes, "no Pod has podlease's sidecar here: choose another namespace with "+
-			"-n or -A, or set the annotation podlease.io/inject in the Pod template")
+			"-n or -A, or set the annotation podlease.io/mode in the Pod template")
 	}
 	return r, nil
 }

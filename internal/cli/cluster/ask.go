@@ -21,6 +21,8 @@ type Answer struct {
 	sidecarclient.Document
 	// Nodes has the state of the Redis nodes, as the sidecar reports it.
 	Nodes []sidecarclient.Check
+	// Asked says whether the app has asked the sidecar. It is nil if the sidecar does not know.
+	Asked *bool
 	// Err is the reason if there is no reply. In this case, the other fields are not set.
 	Err error
 }
@@ -71,5 +73,5 @@ func (c *Cluster) ask(ctx context.Context, candidate Candidate) (a Answer, err e
 		return a, err
 	}
 	ready, err := sidecar.Readiness(ctx)
-	return Answer{Document: leadership.Document, Nodes: ready.Nodes}, err
+	return Answer{Document: leadership.Document, Nodes: ready.Nodes, Asked: ready.Asked}, err
 }

@@ -25,6 +25,7 @@ const runbook = "https://github.com/podlease/podlease/blob/main/docs/runbook.md#
 const (
 	certificateExpires      = "certificate-expires"
 	duplicateActiveLabel    = "duplicate-active-label"
+	leaseNotObeyed          = "lease-not-obeyed"
 	lockStillPaused         = "lock-still-paused"
 	noActivePod             = "no-active-pod"
 	nodeListsDiffer         = "node-lists-differ"
@@ -56,7 +57,7 @@ func Problems() []string {
 		redisPodsShareNode, redisQuorumLost, rightsMissing, rolloutHangs, secretMissing, serviceSelectsNoPod,
 		sidecarDoesNotAnswer, sidecarDoesNotRun, sidecarMissing, versionsDiffer, webhookCallFailed,
 		webhookMissing, webhookWithoutEndpoints, wrongRoleLabel, serviceHasNoEndpoint, workloadWarning, lockStillPaused,
-		peerPortClosed,
+		peerPortClosed, leaseNotObeyed,
 	}
 }
 
@@ -96,6 +97,7 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 	e.check(ctx, "secrets", e.secrets)
 	e.check(ctx, "redis", e.redisNodes)
 	e.check(ctx, "roles", e.roles)
+	e.check(ctx, "locks", e.unobeyed)
 	e.check(ctx, "pauses", e.pauses)
 	e.check(ctx, "rollouts", e.rollouts)
 	e.check(ctx, "services", e.endpoints)

@@ -197,7 +197,7 @@ func (e *examination) holder(l cluster.Lock) {
 	}
 }
 
-// injection looks for Pods with the annotation podlease.io/inject that run without the sidecar.
+// injection looks for Pods that ask for the sidecar, and run without it.
 func (e *examination) injection(ctx context.Context) (fit string, err error) {
 	var without []string
 	for _, c := range e.candidates {
@@ -218,9 +218,9 @@ func (e *examination) injection(ctx context.Context) (fit string, err error) {
 	if len(without) > 0 {
 		e.report(sidecarMissing, survey.Warning,
 			"delete these Pods, so that Kubernetes creates them again through the webhook",
-			"%d Pods have the annotation podlease.io/inject, but no sidecar: %s", len(without), some(without))
+			"%d Pods have podlease.io/mode or podlease.io/inject, but no sidecar: %s", len(without), some(without))
 	}
-	return fmt.Sprintf("all Pods with the annotation podlease.io/inject have the sidecar (Pods: %d)",
+	return fmt.Sprintf("all Pods with podlease.io/mode or podlease.io/inject have the sidecar (Pods: %d)",
 		len(e.candidates)), nil
 }
 

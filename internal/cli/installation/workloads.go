@@ -33,6 +33,15 @@ func (e *examination) rollouts(context.Context) (fit string, err error) {
 	return "", nil
 }
 
+// unobeyed looks for locks that have no effect. They do not change the exit code, because an app may
+// ask only once a day, or read its role from the Pod's label.
+func (e *examination) unobeyed(ctx context.Context) (fit string, err error) {
+	for _, f := range e.Unobeyed(ctx, e.candidates, e.answers) {
+		e.report(leaseNotObeyed, survey.Fit, f.Remedy, "%s", f.Problem)
+	}
+	return "", nil
+}
+
 // findings runs the checks that the webhook runs at apply. It also sees the Services, and the
 // warnings about Pods, which only a controller received.
 func (e *examination) findings(ctx context.Context) (fit string, err error) {
@@ -44,7 +53,7 @@ func (e *examination) findings(ctx context.Context) (fit string, err error) {
 	for _, w := range e.workloads {
 		if wantsSidecar(w.Own) && !wantsSidecar(&w.Template) {
 			e.report(sidecarMissing, survey.Warning, fmt.Sprintf("move the annotation to %s.metadata.annotations", w.Path),
-				"%s has the annotation podlease.io/inject itself, and no Pod with the sidecar", w.ID())
+				"%s has podlease.io/mode or podlease.io/inject itself, and no Pod with the sidecar", w.ID())
 			continue
 		}
 		facts.RoleLabel = cmp.Or(roleLabels[w.ID()], e.roleLabels[len(e.roleLabels)-1])
@@ -65,6 +74,7 @@ func (e *examination) findings(ctx context.Context) (fit string, err error) {
 func (e *examination) review(w cluster.Workload, facts review.Cluster) {
 	subject, findings := w.Kind+" "+w.ID(), w.Findings(facts)
 	e.addFindings(subject, findings)
+	findings = append(findings, w.Unobeyed(review.Cluster{})...) // e.unobeyed knows more than the trial
 	settings := injection.Settings{
 		Installation: podsettings.Installation{
 			RoleLabel: facts.RoleLabel, CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
@@ -89,7 +99,7 @@ func (e *examination) review(w cluster.Workload, facts review.Cluster) {
 
 // tradeOffs are the findings that users may accept for good, so they do not change the exit code.
 var tradeOffs = []podplan.FindingKind{
-	podplan.WaitTimesOut, podplan.TrialGap, podplan.PortNotForwarded, podplan.MeshRedirect,
+	podplan.WaitTimesOut, podplan.TrialGap, podplan.PortNotForwarded, podplan.MeshRedirect, podplan.MetricsForwarded,
 }
 
 func (e *examination) addFindings(subject string, findings []podplan.Finding) {

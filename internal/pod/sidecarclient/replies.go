@@ -84,6 +84,9 @@ type Checks struct {
 	Checks []Check `json:"checks"`
 	// Nodes say which node has a problem, and which. OK does not depend on them.
 	Nodes []Check `json:"nodes,omitempty"`
+	// Asked says whether an app has asked for the role since the sidecar's start. It is nil in the
+	// reply of an older sidecar.
+	Asked *bool `json:"asked,omitempty"`
 }
 
 // Check is the result of one check. For a Redis node, OK means that it answers and is eligible.

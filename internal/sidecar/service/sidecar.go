@@ -208,13 +208,15 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 			failed <- err
 		}
 	}
-	status := statusapi.WithElector(statusapi.NewHandler(s.candidate, s.metrics), s.candidate, s.name())
+	readOnly := statusapi.NewHandler(s.candidate, s.metrics)
+	control := readOnly.NoteQuestions(statusapi.NewControlHandler(s.candidate, s.candidate, &s.command))
+	status := readOnly.NoteQuestions(statusapi.WithElector(readOnly, s.candidate, s.name()))
 	status = statusapi.WithGracePeriod(statusapi.WithStopBudget(status, s.opt.Lease.StopBudget), s.opt.GracePeriod)
 	if s.forwarder != nil {
 		status = statusapi.WithForwarder(status)
 	}
 	helpers.Go(func() { web(s.status, status) })
-	helpers.Go(func() { web(s.control, statusapi.NewControlHandler(s.candidate, s.candidate, &s.command)) })
+	helpers.Go(func() { web(s.control, control) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })
 	helpers.Go(func() { s.followDeletion(ctx) })
 	if s.app != nil {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
@@ -15,17 +16,20 @@ import (
 // because each needs a goroutine and buffers. Clients in the Pod have as many places of their own.
 const maxWatchers = 64
 
-type readOnly struct {
+// ReadOnly serves the read-only endpoints.
+type ReadOnly struct {
 	source Source
 	routes map[string]http.HandlerFunc
 	// These have one entry per event stream and waiting request, of clients in the Pod and of others.
 	ownWatchers, otherWatchers chan struct{}
+	// asked is nil without NoteQuestions.
+	asked *atomic.Bool
 }
 
 // NewHandler returns the handler of a candidate's read-only endpoints. It has no GET /metrics if
 // metrics is nil. An event stream ends with the context of its request.
-func NewHandler(source Source, metrics http.Handler) http.Handler {
-	h := &readOnly{
+func NewHandler(source Source, metrics http.Handler) *ReadOnly {
+	h := &ReadOnly{
 		source: source, ownWatchers: make(chan struct{}, maxWatchers), otherWatchers: make(chan struct{}, maxWatchers),
 	}
 	h.routes = map[string]http.HandlerFunc{
@@ -44,7 +48,7 @@ func NewHandler(source Source, metrics http.Handler) http.Handler {
 }
 
 // ServeHTTP implements http.Handler.
-func (h *readOnly) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *ReadOnly) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serve(w, r, h.routes, http.MethodGet, http.MethodHead)
 }
 
@@ -78,12 +82,12 @@ func notFound(path string) string {
 	return fmt.Sprintf("unknown path %q", path)
 }
 
-func (h *readOnly) leader(w http.ResponseWriter, _ *http.Request) {
+func (h *ReadOnly) leader(w http.ResponseWriter, _ *http.Request) {
 	l := h.source.Leadership()
 	writeLeadership(w, okIf(l.Active()), l)
 }
 
-func (h *readOnly) standby(w http.ResponseWriter, _ *http.Request) {
+func (h *ReadOnly) standby(w http.ResponseWriter, _ *http.Request) {
 	health := h.source.Health()
 	l := h.source.Leadership()
 	writeLeadership(w, okIf(canContend(l, health)), l)
@@ -97,7 +101,7 @@ func canContend(l election.Leadership, health election.Health) bool {
 	return l.State == election.StateHeldByOther || l.State == election.StateContending
 }
 
-func (h *readOnly) holder(w http.ResponseWriter, _ *http.Request) {
+func (h *ReadOnly) holder(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, struct {
 		Name string `json:"name"`
 	}{h.source.Leadership().Holder})
@@ -105,8 +109,8 @@ func (h *readOnly) holder(w http.ResponseWriter, _ *http.Request) {
 
 type check = sidecarclient.Check
 
-func writeChecks(w http.ResponseWriter, nodes []check, list ...check) {
-	all := sidecarclient.Checks{OK: true, Checks: list, Nodes: nodes}
+func writeChecks(w http.ResponseWriter, all sidecarclient.Checks, list ...check) {
+	all.OK, all.Checks = true, list
 	for _, c := range list {
 		all.OK = all.OK && c.OK
 	}
@@ -120,14 +124,14 @@ func okIf(ok bool) int {
 	return http.StatusServiceUnavailable
 }
 
-func (h *readOnly) ready(w http.ResponseWriter, _ *http.Request) {
+func (h *ReadOnly) ready(w http.ResponseWriter, _ *http.Request) {
 	health := h.source.Health()
 	detail := "no quorum of eligible nodes has answered yet"
 	if health.SinceQuorum >= 0 {
 		detail = fmt.Sprintf("a quorum of eligible nodes answered %s ago, at most %s are allowed",
 			rounded(health.SinceQuorum), 2*health.TTL)
 	}
-	writeChecks(w, nodeChecks(h.source.Nodes()),
+	writeChecks(w, sidecarclient.Checks{Nodes: nodeChecks(h.source.Nodes()), Asked: h.wasAsked()},
 		check{Name: "configured", OK: health.TTL > 0, Detail: "settings are complete"},
 		check{Name: "quorum", OK: quorumSeen(health), Detail: detail})
 }
@@ -158,9 +162,9 @@ func quorumSeen(h election.Health) bool {
 	return h.TTL > 0 && h.SinceQuorum >= 0 && h.SinceQuorum <= 2*h.TTL
 }
 
-func (h *readOnly) live(w http.ResponseWriter, _ *http.Request) {
+func (h *ReadOnly) live(w http.ResponseWriter, _ *http.Request) {
 	health := h.source.Health()
-	writeChecks(w, nil, check{
+	writeChecks(w, sidecarclient.Checks{}, check{
 		Name: "loop", OK: health.SinceLoop <= 2*health.TTL,
 		Detail: fmt.Sprintf("the election loop ran %s ago, at most %s are allowed", rounded(health.SinceLoop), 2*health.TTL),
 	})

@@ -87,7 +87,7 @@ func (q *query) check(values url.Values) error {
 	return nil
 }
 
-func (h *readOnly) leadership(w http.ResponseWriter, r *http.Request) {
+func (h *ReadOnly) leadership(w http.ResponseWriter, r *http.Request) {
 	q, err := parseQuery(r.URL.RawQuery)
 	switch {
 	case err != nil:
@@ -102,7 +102,7 @@ func (h *readOnly) leadership(w http.ResponseWriter, r *http.Request) {
 }
 
 // limit calls run unless maxWatchers calls are running.
-func (h *readOnly) limit(w http.ResponseWriter, r *http.Request, run func()) {
+func (h *ReadOnly) limit(w http.ResponseWriter, r *http.Request, run func()) {
 	watchers := h.otherWatchers
 	if loopbackHost(r.RemoteAddr) {
 		watchers = h.ownWatchers
@@ -119,7 +119,7 @@ func (h *readOnly) limit(w http.ResponseWriter, r *http.Request, run func()) {
 }
 
 // wait answers when the candidate has the role that the query names, or at the timeout.
-func (h *readOnly) wait(w http.ResponseWriter, r *http.Request, q query) {
+func (h *ReadOnly) wait(w http.ResponseWriter, r *http.Request, q query) {
 	extendDeadline(w, q.timeout)
 	ctx, cancel := context.WithTimeout(r.Context(), q.timeout)
 	defer cancel()
@@ -163,7 +163,7 @@ func sleep(ctx context.Context, changed <-chan struct{}, l election.Leadership, 
 }
 
 // stream sends one event at once and one at each change, and comments as heartbeats.
-func (h *readOnly) stream(w http.ResponseWriter, r *http.Request) {
+func (h *ReadOnly) stream(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx delays events
 	if r.Method == http.MethodHead {

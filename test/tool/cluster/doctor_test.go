@@ -228,7 +228,7 @@ var _ = Describe("podlease doctor", func() {
 		}
 		Expect(d.of("not checked")).To(BeZero())
 		Expect(d.Set).To(ContainElements(
-			HaveField("Found", ContainSubstring("bad/outside has the annotation podlease.io/inject itself")),
+			HaveField("Found", ContainSubstring("bad/outside has podlease.io/mode or podlease.io/inject itself")),
 			HaveField("Advice", HaveSuffix("kubectl scale statefulset --namespace bad redis --replicas 1")),
 			HaveField("Advice", ContainSubstring("kubectl scale deployment --replicas 2 --selector")),
 		))

@@ -27,6 +27,7 @@ const redisNodes = "redis-0:6379,redis-1:6379,redis-2:6379"
 type sidecar struct {
 	sidecarclient.Document
 	nodes []map[string]any // of /readyz
+	asked *bool            // nil in an older sidecar
 }
 
 func (s *sidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -35,7 +36,7 @@ func (s *sidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(s.Document)
 	case "/readyz":
 		w.WriteHeader(http.StatusServiceUnavailable) // it has a body too
-		_ = json.NewEncoder(w).Encode(map[string]any{"ok": false, "nodes": s.nodes})
+		_ = json.NewEncoder(w).Encode(map[string]any{"ok": false, "nodes": s.nodes, "asked": s.asked})
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}

@@ -1,0 +1,42 @@
+package statusapi
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
+)
+
+// rolePaths are the read-only endpoints from which an app learns its role.
+var rolePaths = []string{"/", "/leader", "/active", "/standby", "/v1/leadership", "/elector", "/elector/"}
+
+// NoteQuestions makes /readyz report whether an app has used next to follow its role. Call it
+// before h serves requests.
+func (h *ReadOnly) NoteQuestions(next http.Handler) http.Handler {
+	if h.asked == nil {
+		h.asked = new(atomic.Bool)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !h.asked.Load() && isQuestion(r) {
+			h.asked.Store(true)
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func (h *ReadOnly) wasAsked() *bool {
+	if h.asked == nil {
+		return nil
+	}
+	return new(h.asked.Load())
+}
+
+// isQuestion reports false for the kubelet's probes, for the Pod's hook, and for requests through
+// the API server's proxy, which every version of the tool uses.
+func isQuestion(r *http.Request) bool {
+	return (slices.Contains(rolePaths, r.URL.Path) || slices.Contains(controlPaths, r.URL.Path)) &&
+		!strings.HasPrefix(r.UserAgent(), "kube-probe/") &&
+		r.Header.Get(sidecarclient.HookHeader) == "" && r.Header.Get("X-Forwarded-Uri") == ""
+}
