@@ -50,6 +50,9 @@ type Config struct {
 	// PreStop says that the workload of a NativeSidecar has a preStop hook. If Run's context ends with
 	// the grace period, the workload may then run for 2 s more, and the candidate keeps its lease.
 	PreStop bool
+	// WaitForEligible keeps Run from returning ErrUnfit. The candidate is a standby until a quorum of
+	// eligible nodes answers.
+	WaitForEligible bool
 
 	// Publisher publishes the role. It may be nil.
 	Publisher Publisher

@@ -187,7 +187,7 @@ func (c *Candidate) observe() error {
 		c.probeAt = now + c.opt.RenewInterval
 		c.contender.Probe()
 	}
-	if seenQuorum {
+	if seenQuorum || c.cfg.WaitForEligible {
 		return nil
 	}
 	return checkEligible(nodes)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -192,6 +193,16 @@ var _ = Describe("A majority of ineligible nodes", func() {
 			return nodes(1, redistest.WithConfig("cluster-enabled yes"))[0]
 		}),
 	)
+
+	It("leaves a new sidecar running with --on-ineligible=wait, and its app can ask", func(ctx SpecContext) {
+		c := start([]string{replica(nodes(1)[0]).URL()}, "--on-ineligible=wait")
+		Eventually(c.Output).WithContext(ctx).Should(ContainSubstring("replica"))
+		Consistently(c.Ended, "500ms").Should(BeNil())
+		Expect(c.Leadership(ctx)).To(HaveField("Active", false))
+		ready, err := sidecarclient.Client{URL: "http://" + c.Addr, HTTP: sidecarclient.Direct()}.Readiness(ctx)
+		Expect(err).NotTo(HaveOccurred())
+		Expect(ready.Asked).To(HaveValue(BeTrue()))
+	}, SpecTimeout(behaviour.Timeout))
 
 	It("makes a holder a standby, and the sidecar keeps running", func(ctx SpecContext) {
 		n, primary := nodes(3), nodes(1)[0]

@@ -2,6 +2,7 @@ package injection_test
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,12 +43,12 @@ func TestAModeActsLikeItsAnnotations(t *testing.T) {
 	}{
 		"worker": {withMode("worker"), []string{"on-loss", "exec"}},
 		"server": {withMode("server"), []string{"on-loss", "exec", "forward", "http,promotions"}},
-		"ask":    {withMode("ask"), []string{"readiness", "none"}},
+		"ask":    {withMode("ask"), []string{"readiness", "none", "on-ineligible", "wait"}},
 		"cron":   {withMode("cron"), []string{"on-loss", "exec", "run-id", "schedule"}},
 
 		"own on-loss":   {withMode("server", "on-loss", "none"), []string{"on-loss", "none", "forward", "http,promotions"}},
 		"own forward":   {withMode("server", "forward", "http-prom"), []string{"on-loss", "exec", "forward", "http-prom"}},
-		"own readiness": {withMode("ask", "readiness", "gate"), []string{"readiness", "gate"}},
+		"own readiness": {withMode("ask", "readiness", "gate"), []string{"readiness", "gate", "on-ineligible", "wait"}},
 		"a setting that needs the mode's": {
 			withMode("worker", "stop-signal", "QUIT"), []string{"on-loss", "exec", "stop-signal", "QUIT"},
 		},
@@ -106,6 +107,16 @@ func TestARefusalNamesTheModeThatTheUserWrote(t *testing.T) {
 		refused(t, p, parts...)
 		if r := injection.Inject(p, request, settings()); r.Refusal != nil && strings.Contains(r.Refusal.Error(), ": [meta") {
 			t.Errorf("got several errors, want one: %v", r.Refusal)
+		}
+	}
+}
+
+func TestOnlyTheModeAskStartsOnIneligibleNodes(t *testing.T) {
+	wait := corev1.EnvVar{Name: "PODLEASE_ON_INELIGIBLE", Value: "wait"}
+	for p, want := range map[*corev1.Pod]bool{withMode("ask"): true, pod("readiness", "none"): false} {
+		got := injection.Inject(p, podplan.Request{Namespace: "shop"}, settings()).Pod
+		if env := podview.Named(got.Spec.InitContainers, podview.ContainerName).Env; slices.Contains(env, wait) != want {
+			t.Errorf("with %v, the sidecar has %v", p.Annotations, env)
 		}
 	}
 }

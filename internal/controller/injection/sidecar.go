@@ -28,7 +28,7 @@ func (i *injector) sidecar() corev1.Container {
 		ImagePullPolicy: i.pullPolicy(),
 		Command:         []string{program},
 		Args:            i.args(),
-		Env:             slices.Concat(i.env(), i.endEnv(), i.healthEnv()),
+		Env:             slices.Concat(i.env(), i.startEnv(), i.endEnv(), i.healthEnv()),
 		Ports: []corev1.ContainerPort{{Name: podview.PortName, ContainerPort: i.Set.HTTPPort,
 			Protocol: corev1.ProtocolTCP}},
 		Resources:                i.resources(),
@@ -121,6 +121,14 @@ func (i *injector) env() []corev1.EnvVar {
 		{Name: "PODLEASE_INJECTED", Value: annotations.True}, // an older sidecar would refuse the flag
 		goMemoryLimit(i.Set.Memory),
 	}
+}
+
+// startEnv returns no flag, because an older sidecar would refuse it.
+func (i *injector) startEnv() []corev1.EnvVar {
+	if i.Set.Value(annotations.OnIneligible) != annotations.OnIneligibleWait {
+		return nil
+	}
+	return []corev1.EnvVar{{Name: "PODLEASE_ON_INELIGIBLE", Value: annotations.OnIneligibleWait}}
 }
 
 func (i *injector) controlListen() corev1.EnvVar {

@@ -23,6 +23,7 @@ const (
 	Readiness     = Prefix + "readiness"
 	OnLoss        = Prefix + "on-loss"
 	OnDelete      = Prefix + "on-delete"
+	OnIneligible  = Prefix + "on-ineligible"
 	Command       = Prefix + "command"
 	StopSignal    = Prefix + "stop-signal"
 	Copy          = Prefix + "copy"
@@ -124,6 +125,9 @@ const (
 	OnDeleteRetire   = "retire"
 	OnDeleteStepDown = "step-down"
 	OnDeleteDrain    = "drain"
+
+	OnIneligibleExit = "exit"
+	OnIneligibleWait = "wait"
 
 	TurnFirst = "first"
 	TurnLast  = "last"

@@ -28,7 +28,7 @@ var modes = []Mode{
 		annotations.OnLoss: annotations.OnLossExec, annotations.Forward: appPorts,
 	}},
 	{annotations.ModeAsk, "all replicas serve, and the app asks before its one task", map[string]string{
-		annotations.Readiness: annotations.None,
+		annotations.Readiness: annotations.None, annotations.OnIneligible: annotations.OnIneligibleWait,
 	}},
 	{annotations.ModeCron, "each scheduled run succeeds once", map[string]string{
 		annotations.OnLoss: annotations.OnLossExec, annotations.RunID: annotations.RunIDSchedule,

@@ -113,6 +113,11 @@ var table = []Key{
 		Values:  []string{annotations.None, annotations.OnLossRestart, annotations.OnLossExit, annotations.OnLossExec},
 	},
 	{
+		Name: annotations.OnIneligible, Author: User, Builtin: annotations.OnIneligibleExit,
+		Meaning: "What a new sidecar does if too many Redis nodes are ineligible. An exit keeps the app from starting.",
+		Values:  []string{annotations.OnIneligibleExit, annotations.OnIneligibleWait},
+	},
+	{
 		Name: annotations.OnDelete, Author: User, Builtin: annotations.Auto,
 		Meaning: "When the term of a [deleted Pod](../lifecycle.md#deleting-the-active-pod) ends.",
 		Values: []string{

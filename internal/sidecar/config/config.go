@@ -74,6 +74,7 @@ type Config struct {
 	OnRetire          string
 
 	OnLoss        string
+	OnIneligible  string
 	Priority      int
 	NativeSidecar bool
 	PreStop       bool
@@ -170,6 +171,10 @@ func (c *Config) addWorkloadFlags(f *settings.Flags) {
 	f.Enum(&c.OnLoss, OnLossNone, []string{OnLossNone, OnLossExit}, settings.Flag{
 		Name: "on-loss", Usage: "when the sidecar loses the lease: do nothing, or exit with code 42",
 	})
+	f.Enum(&c.OnIneligible, annotations.OnIneligibleExit,
+		[]string{annotations.OnIneligibleExit, annotations.OnIneligibleWait}, settings.Flag{
+			Name: "on-ineligible", Usage: "if too many nodes are ineligible at the start: exit with code 3, or be a standby",
+		})
 	f.Priority(&c.Priority)
 	f.Bool(&c.NativeSidecar, false, settings.Flag{
 		Name:  "native-sidecar",

@@ -16,6 +16,7 @@ import (
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
+	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/forwarding"
 	"github.com/podlease/podlease/internal/sidecar/standing"
@@ -109,7 +110,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		NativeSidecar: s.opt.NativeSidecar && !s.opt.RequireCommand, DrainTimeout: s.opt.DrainTimeout,
 		GracePeriod: s.opt.GracePeriod, PreStop: s.opt.PreStop,
 		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.metrics.ObserveDemotion,
-		Commands: &s.command, Log: s.log,
+		Commands: &s.command, Log: s.log, WaitForEligible: s.opt.OnIneligible == annotations.OnIneligibleWait,
 	}
 	switch {
 	case s.opt.RequireCommand:

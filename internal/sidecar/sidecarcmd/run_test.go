@@ -143,6 +143,7 @@ var wrongValues = map[string]struct {
 	"keep-for":            {[]string{"--keep-for=0s"}, "--keep-for", "from 1s"},
 	"keep-for, no run ID": {[]string{"--keep-for=1h"}, "--keep-for", "together with --run-id"},
 	"on-loss":             {[]string{"--on-loss=restart"}, "--on-loss", "none or exit"},
+	"on-ineligible":       {[]string{"--on-ineligible=maybe"}, "--on-ineligible", "exit or wait"},
 	"injected":            {[]string{"--injected=maybe"}, "--injected", "true or false"},
 	"priority":            {[]string{"--priority=101"}, "--priority", "-100 to 0"},
 	"priority, no number": {[]string{"--priority=high"}, "--priority", "-100 to 0"},
