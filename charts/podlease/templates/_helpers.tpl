@@ -106,7 +106,7 @@
 {{- end -}}
 {{- $quarantine := include "podlease.quarantine" $ -}}
 {{- if lt (float64 $q.deploy.minReadySeconds) (include "podlease.seconds" $quarantine | float64) -}}
-{{- fail (printf "quorums.%s.deploy.minReadySeconds: %v is less than the quarantine (sidecar.quarantine: %s), so an update would restart a node while another one grants no new lease: raise it" $name $q.deploy.minReadySeconds $quarantine) -}}
+{{- fail (printf "quorums.%s.deploy.minReadySeconds: %v is less than the quarantine (sidecar.quarantine: %s), so an update would restart a node while another one grants no new lease: raise it, as in docs/redis.md#change-the-quarantine" $name $q.deploy.minReadySeconds $quarantine) -}}
 {{- end -}}
 {{- $redis := include "podlease.redisName" (list $ $name) -}}
 {{- $domain := printf "%s.%s.svc" $redis $.Release.Namespace -}}
