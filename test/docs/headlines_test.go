@@ -60,7 +60,10 @@ func events(t *testing.T) []event {
 			sideBySide(t, "forward-long-rollout"), true,
 		},
 		{"Eviction of a server's only Pod", sideBySide(t, "forward-evict-one"), false},
-		{"A standby's machine dies (without podlease, one replica serves elsewhere)", sideBySide(t, "machine-standby"), false},
+		{
+			"A standby's machine dies (without podlease, one replica serves elsewhere)",
+			sideBySide(t, "machine-standby"), false,
+		},
 		{"Release of a server that never listens", sideBySide(t, "trial-startup-probe"), false},
 	}
 	return slices.DeleteFunc(all, func(e event) bool { return len(e.outcomes) == 0 })
@@ -147,7 +150,8 @@ func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
 			fmt.Fprintf(&rows, "| %s | %s | %s |\n", e.title, e.outcomes[0].cell(), e.outcomes[ours].cell())
 		}
 	}
-	expectGenerated(t, "README.md", before+head+rows.String()+rest[strings.Index(rest, "\n## "):])
+	_, after, _ := strings.Cut(rest, "\n## ")
+	expectGenerated(t, "README.md", before+head+rows.String()+"\n## "+after)
 }
 
 func expectGenerated(t *testing.T, path, want string) {
