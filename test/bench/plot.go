@@ -20,8 +20,14 @@ func pictures() []picture {
 	const times = "Milliseconds"
 	return []picture{
 		{"latency", "Acquire and renew a lock", times, []string{"acquire", "renew"}},
-		{"hand-over", "The lock alone, without a stop budget: from a release to the next holder", times, []string{"hand-over"}},
-		{"fail-over", "After a crash: what the next holder needs once the lease has expired", times, []string{"crash fail-over"}},
+		{
+			"hand-over", "The lock alone, without a stop budget: from a release to the next holder",
+			times, []string{"hand-over"},
+		},
+		{
+			"fail-over", "After a crash: what the next holder needs once the lease has expired",
+			times, []string{"crash fail-over"},
+		},
 		{"load", "Load on the servers while the holder stays the same", "Requests", []string{"commands", "API writes"}},
 	}
 }
