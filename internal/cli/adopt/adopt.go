@@ -15,7 +15,6 @@ import (
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
-	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // Facts are what a cluster or a manifest says.
@@ -125,9 +124,7 @@ func begin(facts Facts, wish Wish) *planner {
 // usesPodlease reports whether the Pods have a mode, or a wrapper that obeys the lease. Pods that
 // only have the sidecar work beside the active one, so they need the same steps as those without.
 func (p *planner) usesPodlease() bool {
-	template := p.today.Template
-	wanted, _ := podsettings.Wanted(podsettings.Metadata{Annotations: template.Annotations, Labels: template.Labels})
-	return wanted && (p.today.Mode != "" || p.today.Exec)
+	return p.today.WantsSidecar() && (p.today.Mode != "" || p.today.Exec)
 }
 
 // stopsStandbys reports whether the app will run only in the active Pod.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
@@ -74,17 +73,11 @@ func (e *examination) findings(ctx context.Context) (fit string, err error) {
 func (e *examination) review(w cluster.Workload, facts review.Cluster) {
 	subject, findings := w.Kind+" "+w.ID(), w.Findings(facts)
 	e.addFindings(subject, findings)
-	findings = append(findings, w.Unobeyed(review.Cluster{})...) // e.unobeyed knows more than the trial
-	settings := injection.Settings{
-		Installation: podsettings.Installation{
-			RoleLabel: facts.RoleLabel, CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
-		},
-		KubernetesMinor: facts.Minor, Image: "sidecar", ToolImage: "tool",
-		Quorums: map[string]injection.Quorum{podsettings.QuorumOf(w.Template.Annotations): {Nodes: []string{"redis"}}},
-	}
+	findings = append(findings, w.Unobeyed(review.Cluster{})...)            // e.unobeyed knows more than the trial
+	trial := review.Cluster{RoleLabel: facts.RoleLabel, Minor: facts.Minor} // the findings above cover the Services
 	meta := podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
-	typos := podsettings.Unknown(meta, settings.Installation)
-	for _, text := range review.Check(w.Workload, settings).Warnings {
+	typos := podsettings.Unknown(meta, trial.Installation())
+	for _, text := range review.CheckOffline(w.Workload, trial).Warnings {
 		c := survey.Check{
 			Name: workloadWarning, Verdict: survey.Fit, Found: subject + ": " + text, Docs: runbook + workloadWarning,
 		}

@@ -29,7 +29,7 @@ func (c Cluster) roleLabel() string { return cmp.Or(c.RoleLabel, annotations.Rol
 
 // Findings checks a workload. It needs no settings of the installation.
 func (w Workload) Findings(c Cluster) []podplan.Finding {
-	if !w.wantsSidecar() {
+	if !w.WantsSidecar() {
 		return w.misplaced()
 	}
 	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),

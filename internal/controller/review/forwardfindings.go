@@ -26,7 +26,8 @@ func (w Workload) forwarding(c Cluster) []podplan.Finding {
 		w.forwardedMetrics())
 }
 
-func (w Workload) services(c Cluster) []*corev1.Service {
+// Services returns those Services of the cluster that select the workload's active Pod.
+func (w Workload) Services(c Cluster) []*corev1.Service {
 	return slices.DeleteFunc(slices.Clone(c.Services), func(s *corev1.Service) bool {
 		return !w.selectedBy(s, c) || s.Spec.Type == corev1.ServiceTypeExternalName
 	})
@@ -68,7 +69,7 @@ func (w Workload) isForwarded(s *corev1.Service, port corev1.ServicePort) bool {
 // bypasses finds Services that lead to a forwarded port of the app itself. It accepts a headless
 // Service beside one that uses the forwarder, because a StatefulSet needs it for the Pods' names.
 func (w Workload) bypasses(c Cluster) (out []podplan.Finding) {
-	services := w.services(c)
+	services := w.Services(c)
 	for _, r := range w.Routes {
 		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return w.leadsTo(s, r.Listen) })
 		for _, s := range services {
@@ -92,7 +93,7 @@ func bypass(r podplan.Route, s *corev1.Service) []podplan.Finding {
 // otherPorts finds ports that reach the standbys' apps, in a Service that relies on the forwarder.
 // That is right for metrics. Under on-loss: exec, reachesStandbys reports these ports.
 func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
-	for _, s := range w.services(c) {
+	for _, s := range w.Services(c) {
 		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
 		if isHeadless(s) || w.standbysAreReadyAndIdle() || !slices.ContainsFunc(s.Spec.Ports, forwarded) {
 			continue
@@ -112,7 +113,7 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 
 // forwardHints says what the objects need that the review does not see.
 func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
-	hasService := len(w.services(c)) > 0
+	hasService := len(w.Services(c)) > 0
 	for _, r := range w.Routes {
 		out = append(out, podplan.Found(podplan.ForwarderPorts,
 			fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %d, and the %s's own Pods at %d; "+
@@ -136,7 +137,7 @@ func (w Workload) hiddenStandbys(c Cluster) (out []podplan.Finding) {
 		out = podplan.Found(podplan.ForwarderGap, when+"remove that annotation",
 			"with %s: %q, a Service reaches only the active Pod"+effect, annotations.Readiness, readiness)
 	}
-	for _, s := range w.services(c) {
+	for _, s := range w.Services(c) {
 		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
 		if s.Spec.Selector[c.roleLabel()] != "" && slices.ContainsFunc(s.Spec.Ports, forwarded) {
 			out = append(out, podplan.Found(podplan.ForwarderGap, when+"remove "+c.roleLabel()+" from the selector",
@@ -153,7 +154,7 @@ func (w Workload) unreadyClients(c Cluster) (out []podplan.Finding) {
 	if health != annotations.Auto || w.App == nil || w.App.ReadinessProbe == nil {
 		return nil
 	}
-	for _, s := range w.services(c) {
+	for _, s := range w.Services(c) {
 		forwarded := func(r podplan.Route) bool { return w.leadsTo(s, r.Listen) }
 		if s.Spec.PublishNotReadyAddresses && slices.ContainsFunc(w.Routes, forwarded) {
 			out = append(out, podplan.Found(podplan.WaitsForProbe,

@@ -14,7 +14,7 @@ import (
 // loadBalancers finds health checks of cloud load balancers that depend on what podlease changes in
 // a Pod. It knows a load balancer only by the annotations of its Service.
 func (w Workload) loadBalancers(c Cluster) (out []podplan.Finding) {
-	for _, s := range w.services(c) {
+	for _, s := range w.Services(c) {
 		out = slices.Concat(out, w.lostHealthPath(s), w.namedHealthPort(s))
 	}
 	return out

@@ -11,10 +11,14 @@ import (
 // that an installation can allow, so each refusal is certain.
 func CheckOffline(w Workload, c Cluster) Result {
 	return Check(w, injection.Settings{
-		Installation: podsettings.Installation{
-			RoleLabel: c.RoleLabel, CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
-		},
-		KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool",
+		Installation: c.Installation(), KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool",
 		Quorums: map[string]injection.Quorum{podsettings.QuorumOf(w.Template.Annotations): {Nodes: []string{"redis"}}},
 	}, c.Services...)
+}
+
+// Installation returns the installation that [CheckOffline] assumes.
+func (c Cluster) Installation() podsettings.Installation {
+	return podsettings.Installation{
+		RoleLabel: c.RoleLabel, CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
+	}
 }
