@@ -61,8 +61,8 @@ func (m *Machine) commandGoneBy() time.Duration {
 	switch {
 	case !m.acts[Command], m.term.reportedStopped:
 		return 0
-	case m.term.lost: // no renewal can protect it
-		return m.budgetEnd()
+	case m.term.lost: // the keeper of a frozen podlease exec may know only the lease's deadline
+		return m.term.lostAt + m.settings.StopBudget
 	}
 	return never
 }

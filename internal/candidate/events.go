@@ -136,7 +136,7 @@ func (m *Machine) onLost(reason string) {
 	if m.inTerm() || m.FinishFor() > 0 {
 		kind = Lost
 	}
-	m.lossReason, m.term.lost = reason, true
+	m.lossReason, m.term.lost, m.term.lostAt = reason, true, m.now
 	m.emit(Effect{Kind: kind, Token: m.term.fencingToken, Reason: reason})
 	if m.inTerm() {
 		m.become(Stopping, causeLost)

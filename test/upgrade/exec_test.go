@@ -36,7 +36,7 @@ func specsOfCommands(old, now *version) {
 }
 
 // specOfLongStops disturbs a planned stop in Pods that mix both versions. Only today's sidecar
-// is given a grace period.
+// is given a grace period, and only it is safe beside a podlease exec that froze before the stop.
 func specOfLongStops(old, now *version) {
 	It("lets no command write after its successor if a fault hits a stop in a mixed Pod", func(ctx SpecContext) {
 		oldExec := longstop.Setup{
@@ -48,7 +48,7 @@ func specOfLongStops(old, now *version) {
 		}
 		longest := longstop.Run(ctx, uint64(GinkgoRandomSeed()),
 			longstop.Pair{Holder: oldExec, Standby: oldSidecar, Short: true},
-			longstop.Pair{Holder: oldSidecar, Standby: oldExec, Short: true})
+			longstop.Pair{Holder: oldSidecar, Standby: oldExec, Short: true, Heard: true})
 		Expect(longest).To(HaveEach(BeNumerically(">", 0)), "no command got SIGTERM")
 	}, SpecTimeout(timeout))
 }

@@ -102,3 +102,16 @@ func (c *candidate) signalKeeper(sig syscall.Signal) {
 		_ = syscall.Kill(c.keeper, sig)
 	}
 }
+
+// cut disconnects the candidate from the nodes.
+func (c *candidate) cut() {
+	for _, l := range c.links {
+		l.Cut()
+	}
+}
+
+func (c *candidate) restore() {
+	for _, l := range c.links {
+		l.Restore()
+	}
+}

@@ -1,10 +1,6 @@
 package longstop
 
-import (
-	"syscall"
-
-	"github.com/podlease/podlease/internal/testkit/link"
-)
+import "syscall"
 
 type fault struct {
 	name       string
@@ -16,14 +12,7 @@ func faults(s Setup) []fault {
 	nothing := func(*candidate) {}
 	toGuard := func(sig syscall.Signal) func(*candidate) { return func(c *candidate) { _ = c.guard.Signal(sig) } }
 	toKeeper := func(sig syscall.Signal) func(*candidate) { return func(c *candidate) { c.signalKeeper(sig) } }
-	toLinks := func(do func(*link.Link)) func(*candidate) {
-		return func(c *candidate) {
-			for _, l := range c.links {
-				do(l)
-			}
-		}
-	}
-	cut, restore := toLinks((*link.Link).Cut), toLinks((*link.Link).Restore)
+	cut, restore := (*candidate).cut, (*candidate).restore
 	all := []fault{
 		{"nothing happens", nothing, nothing},
 		{"the holder is disconnected", cut, restore},

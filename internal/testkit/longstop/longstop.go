@@ -36,6 +36,9 @@ type Pair struct {
 	// Short says that the holder's programs give a command only the stop budget, so that faults must
 	// come earlier to hit the stop.
 	Short bool
+	// Heard delays each fault until the command has got its signal. Leave it false unless the holder's
+	// sidecar fails RunUnheard.
+	Heard bool
 }
 
 // trial is one lock and one fault.
@@ -55,25 +58,22 @@ type trial struct {
 func Run(ctx context.Context, seed uint64, pairs ...Pair) []float64 {
 	GinkgoHelper()
 	trials, nodes := draw(seed, pairs), redistest.Cluster(GinkgoTB(), 3)
-	eventually := func(get any) AsyncAssertion {
-		return Eventually(get).WithContext(ctx).WithTimeout(behaviour.Timeout).WithPolling(poll)
-	}
 	for i, t := range trials {
 		t.holder = pairs[t.pair].Holder.start(fmt.Sprint("lock-", i), "holder", nodes, t.journal)
 	}
 	for _, t := range trials {
-		eventually(t.journal.Terms).ShouldNot(BeEmpty(), "%s: the first command does not start", t.name)
+		eventually(ctx, t.journal.Terms).ShouldNot(BeEmpty(), "%s: the first command does not start", t.name)
 		pairs[t.pair].Standby.start(t.holder.lock, "standby", nodes, t.journal)
 	}
-	run(ctx, schedule(ctx, trials))
+	run(ctx, schedule(ctx, trials, pairs))
 	for _, t := range trials {
-		eventually(t.holder.stops).Should(BeFalse(), "%s: the first command does not end", t.name)
+		eventually(ctx, t.holder.stops).Should(BeFalse(), "%s: the first command does not end", t.name)
 		t.writes = len(t.journal.Writes())
 	}
 	var report strings.Builder
 	longest := make([]float64, len(pairs))
 	for _, t := range trials {
-		eventually(func() int { return len(t.journal.Writes()) }).
+		eventually(ctx, func() int { return len(t.journal.Writes()) }).
 			Should(BeNumerically(">", t.writes+1), "%s: no next command writes", t.name)
 		Expect(t.journal.Check()).To(Succeed(), t.name)
 		Expect(t.journal.Terms()).NotTo(HaveLen(1), "%s: the first command outlives its keeper", t.name)
@@ -83,6 +83,10 @@ func Run(ctx context.Context, seed uint64, pairs ...Pair) []float64 {
 	}
 	AddReportEntry("stops", report.String(), ReportEntryVisibilityFailureOrVerbose)
 	return longest
+}
+
+func eventually(ctx context.Context, get any) AsyncAssertion {
+	return Eventually(get).WithContext(ctx).WithTimeout(behaviour.Timeout).WithPolling(poll)
 }
 
 func draw(seed uint64, pairs []Pair) (trials []*trial) {
@@ -110,11 +114,17 @@ type step struct {
 	do func()
 }
 
-func schedule(ctx context.Context, trials []*trial) (steps []step) {
+func schedule(ctx context.Context, trials []*trial, pairs []Pair) (steps []step) {
 	for _, t := range trials {
+		begin := func() {
+			if pairs[t.pair].Heard {
+				eventually(ctx, func() bool { return t.journal.LongestStop() > 0 || !t.holder.stops() }).Should(BeTrue())
+			}
+			t.fault.begin(t.holder)
+		}
 		steps = append(steps,
 			step{0, func() { t.holder.endTerm(ctx) }},
-			step{t.at, func() { t.fault.begin(t.holder) }},
+			step{t.at, begin},
 			step{t.at + t.lasts, func() { t.fault.end(t.holder) }})
 	}
 	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
