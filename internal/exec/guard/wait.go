@@ -81,7 +81,8 @@ func (w *leaseWait) allowsStart(a Reply) bool {
 	}
 	w.last = a
 	w.answered = w.answered || a.Err == nil
-	if reason := election.WithoutDigits(w.reason()); reason != w.logged {
+	unnoticed := a.State == election.StateNoCommand && w.Clock()-w.began < startupTime // that command is this one
+	if reason := election.WithoutDigits(w.reason()); reason != w.logged && !unnoticed {
 		w.logged = reason
 		w.Log.Info("waiting for the lease", "reason", w.reason())
 	}

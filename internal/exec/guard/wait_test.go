@@ -1,0 +1,35 @@
+//go:build unix
+
+package guard_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-logr/logr/funcr"
+
+	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/pkg/election"
+)
+
+func TestGuardLogsThatTheSidecarMissesItOnlyAfterTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const reason = "no podlease exec is connected"
+		var logged atomic.Bool
+		s := newFixture(t, func(c *guard.Config) {
+			c.Log = funcr.New(func(_, line string) { logged.Store(strings.Contains(line, reason)) }, funcr.Options{})
+		})
+		s.reply(standbyIn(election.StateNoCommand, reason))
+		if logged.Load() {
+			t.Error("a healthy start logs a failure")
+		}
+		advance(3 * time.Second)
+		s.reply(standbyIn(election.StateNoCommand, reason))
+		if !logged.Load() {
+			t.Error("the log does not say why the command does not start")
+		}
+	})
+}
