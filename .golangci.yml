@@ -518,6 +518,7 @@ linters:
             - github.com/podlease/podlease/internal/controller/injection$
             - github.com/podlease/podlease/internal/controller/podplan$
             - github.com/podlease/podlease/internal/controller/review$
+            - github.com/podlease/podlease/internal/lease/timing$
             - github.com/podlease/podlease/internal/pod/annotations$
             - github.com/podlease/podlease/internal/pod/podsettings$
             - github.com/podlease/podlease/internal/pod/podview$

@@ -141,16 +141,22 @@ func (p *planner) set(key, value string) {
 	}
 }
 
-// askWebhook runs the webhook's checks on the workload and its Services as the steps leave them.
-func (p *planner) askWebhook() {
+// afterSteps returns the workload and its Services as the steps so far leave them.
+func (p *planner) afterSteps() (review.Workload, review.Cluster) {
 	w, _ := review.AsWorkload(p.withNamespace(p.future[p.workload()]))
-	var services []*corev1.Service
+	cluster := review.Cluster{Minor: p.Minor}
 	for _, s := range p.services {
 		if future, ok := p.withNamespace(p.future[serviceTarget(s)]).(*corev1.Service); ok {
-			services = append(services, future)
+			cluster.Services = append(cluster.Services, future)
 		}
 	}
-	result := review.CheckOffline(w, review.Cluster{Minor: p.Minor, Services: services})
+	return w, cluster
+}
+
+// askWebhook runs the webhook's checks on the result of the steps.
+func (p *planner) askWebhook() {
+	w, cluster := p.afterSteps()
+	result := review.CheckOffline(w, cluster)
 	switch {
 	case result.Refusal != nil && p.lacksCommand(): // chooseCommand has said what to do
 	case result.Refusal != nil:
@@ -161,7 +167,7 @@ func (p *planner) askWebhook() {
 		p.block("%s overrides the mode, so the app would run in every Pod: remove it from the Pod template",
 			w.Setting(annotations.OnLoss))
 	default:
-		p.Warnings = append(p.Warnings, podplan.Texts(injection.MeshFindings(result.Pod, services...))...)
+		p.Warnings = append(p.Warnings, podplan.Texts(injection.MeshFindings(result.Pod, cluster.Services...))...)
 	}
 	p.Warnings = append(p.Warnings, result.Warnings...)
 }

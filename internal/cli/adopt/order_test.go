@@ -129,7 +129,7 @@ func (w *world) follow(t *testing.T, plan adopt.Plan) (problems []string) {
 		problems = append(problems, "the steps end before all Pods have a mode")
 	}
 	for _, f := range now.Findings(review.Cluster{Services: now.services}) {
-		if f.Kind == podplan.BypassesForwarder || f.Kind == podplan.ReachesStandbys {
+		if f.Kind == podplan.BypassesForwarder || f.Kind == podplan.ReachesStandbys || f.Kind == podplan.TrialGap {
 			problems = append(problems, f.Problem)
 		}
 	}

@@ -2,10 +2,13 @@ package adopt
 
 import (
 	"fmt"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 
+	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -123,6 +126,17 @@ func (p *planner) replacePods() {
 		p.selectRole()
 	}
 	p.addStandbys(running, apart)
+	p.closeTrialGap()
+}
+
+// closeTrialGap comes last, because it would keep old Pods without podlease for longer.
+func (p *planner) closeTrialGap() {
+	w, cluster := p.afterSteps()
+	isGap := func(f podplan.Finding) bool { return f.Kind == podplan.TrialGap }
+	if slices.ContainsFunc(w.Findings(cluster), isGap) {
+		p.step("Set minReadySeconds. Then the Service keeps its endpoint while podlease tries a new release.",
+			p.merge(p.workload(), nest("spec", Tree{"minReadySeconds": int(timing.Trial.Seconds())})))
+	}
 }
 
 func (p *planner) warnAboutRollout(apart bool) {
