@@ -16,6 +16,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 const (
@@ -78,7 +79,7 @@ func (m *MissingSidecars) removed(ctx context.Context) ([]*metav1.ObjectMeta, er
 	}
 	var out []*metav1.ObjectMeta
 	for i := range pods.Items {
-		if p := &pods.Items[i]; !podcache.HasSidecar(p) && !podcache.Finished(p) && p.DeletionTimestamp == nil {
+		if p := &pods.Items[i]; !podcache.HasSidecar(p) && !podview.Finished(p) && p.DeletionTimestamp == nil {
 			out = append(out, &p.ObjectMeta)
 		}
 	}

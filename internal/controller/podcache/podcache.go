@@ -198,8 +198,5 @@ func HasSidecar(pod *corev1.Pod) bool {
 	return false
 }
 
-// Finished reports whether all containers of the Pod have ended for good.
-func Finished(pod *corev1.Pod) bool { return podview.Finished(pod) }
-
 // StartPriority returns the priority in the flags of a Pod's sidecar, or an empty string.
 func StartPriority(pod *corev1.Pod) string { return podview.Flag(pod, "priority") }

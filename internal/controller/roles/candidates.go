@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -29,7 +28,7 @@ type candidate struct {
 func newCandidate(pod *corev1.Pod, roleLabel string) candidate {
 	return candidate{
 		Pod: pod, workload: workloadOf(pod), revision: revisionOf(pod), app: appOf(pod), known: commandCondition(pod),
-		alive:  pod.DeletionTimestamp == nil && !podcache.Finished(pod),
+		alive:  pod.DeletionTimestamp == nil && !podview.Finished(pod),
 		active: pod.Labels[roleLabel] == annotations.RoleActive,
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/pauses"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // Pauses keeps the Pods of a paused lock paused, and resumes them with the lock. The tool and the
@@ -97,7 +98,7 @@ func (p *Pauses) reconcile(ctx context.Context, e election) (ctrl.Result, error)
 // users can pause and resume single Pods.
 func pauseChange(pod *corev1.Pod, lockPaused bool) map[string]any {
 	switch marked := pod.Annotations[annotations.LockPaused] != ""; {
-	case marked == lockPaused, podcache.Finished(pod):
+	case marked == lockPaused, podview.Finished(pod):
 		return nil
 	case lockPaused:
 		return difference(pod.Annotations, pauses.Annotations())

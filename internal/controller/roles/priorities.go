@@ -23,7 +23,7 @@ var lowered = map[string]int{
 func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]string) map[types.UID]map[string]any {
 	floor := 0
 	for _, pod := range pods {
-		if !podcache.Finished(pod) {
+		if !podview.Finished(pod) {
 			floor = min(floor, ownPriority(pod))
 		}
 	}

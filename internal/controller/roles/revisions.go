@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/controller/podcache"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // revision is one version of a workload's Pod template.
@@ -29,7 +30,7 @@ type revision struct {
 func (h *Handover) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map[string]revision, error) {
 	byWorkload := map[string][]*corev1.Pod{}
 	for _, pod := range pods {
-		if revisionOf(pod) != "" && !podcache.Finished(pod) {
+		if revisionOf(pod) != "" && !podview.Finished(pod) {
 			byWorkload[workloadOf(pod)] = append(byWorkload[workloadOf(pod)], pod)
 		}
 	}

@@ -109,7 +109,7 @@ func stale(pods []*corev1.Pod, roleLabel string, doubted term) []*corev1.Pod {
 	for _, pod := range pods {
 		switch {
 		case pod.Labels[roleLabel] != annotations.RoleActive:
-		case podcache.Finished(pod):
+		case podview.Finished(pod):
 			out = append(out, pod)
 		default:
 			active, terms = append(active, pod), append(terms, termOf(pod))

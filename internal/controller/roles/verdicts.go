@@ -10,7 +10,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -29,7 +28,7 @@ func (v *Verdicts) SetupWithManager(mgr ctrl.Manager) error {
 
 func (v *Verdicts) reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	pod := &corev1.Pod{}
-	if err := v.Client.Get(ctx, req.NamespacedName, pod); err != nil || podcache.Finished(pod) {
+	if err := v.Client.Get(ctx, req.NamespacedName, pod); err != nil || podview.Finished(pod) {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	c := change{annotations: difference(pod.Annotations, map[string]string{annotations.Unready: podview.Unready(pod)})}

@@ -27,7 +27,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -226,7 +225,7 @@ func soonest(a, b time.Duration) time.Duration {
 // the object, a watch starts the next reconciliation.
 func (n *Namespaces) report(pods []injectedPod, missing *MissingError) {
 	for _, pod := range pods {
-		if !podcache.Finished(pod.Pod) && pod.DeletionTimestamp == nil {
+		if !podview.Finished(pod.Pod) && pod.DeletionTimestamp == nil {
 			n.Events.Eventf(pod.Pod, nil, corev1.EventTypeWarning, "ObjectMissing", "Prepare",
 				"For the sidecar, %s", missing)
 		}
