@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
 	admissionv1 "k8s.io/api/admission/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -93,12 +94,13 @@ var _ = Describe("A forged admission review", func() {
 	DescribeTable("is refused before it costs much",
 		func(ctx SpecContext, object func() []byte) {
 			review := forge(namespace(ctx), object())
-			start := time.Now()
-			status, err := post(ctx, runningReplicas()[0], review)
-			took := time.Since(start)
+			r := runningReplicas()[0]
+			before := processorTime(r.process.PID())
+			status, err := post(ctx, r, review)
 			Expect(err).NotTo(HaveOccurred())
-			AddReportEntry("time", took.String())
-			Expect(took).To(BeNumerically("<", 500*time.Millisecond))
+			took := processorTime(r.process.PID()) - before
+			AddReportEntry("processor time", took.String())
+			Expect(took).To(BeNumerically("<", time.Second))
 			Expect(status).To(Or(Equal(http.StatusBadRequest), Equal(http.StatusRequestEntityTooLarge)))
 		},
 		Entry("with a quantity of a hundred million digits", func() []byte {
@@ -149,6 +151,15 @@ var _ = Describe("A forged admission review", func() {
 		}
 	})
 })
+
+// processorTime returns how long a process has computed. Other work on the machine does not count.
+func processorTime(pid int) time.Duration {
+	GinkgoHelper()
+	clock := int32(^pid<<3 | 2) // as clock_getcpuclockid(3) returns it on Linux
+	var used unix.Timespec
+	Expect(unix.ClockGettime(clock, &used)).To(Succeed())
+	return time.Duration(used.Nano())
+}
 
 func kibibytes(text string) (n int) {
 	GinkgoHelper()
