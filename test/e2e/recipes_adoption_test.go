@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	. "github.com/onsi/gomega"
 )
@@ -14,6 +15,8 @@ var adoptionStories = []story{
 	{"adopt-server", "a running server keeps its Service, whose targetPort is a number", adoptsServer()},
 	{"adopt-unnamed", "a running server keeps its Service, although its port has no name",
 		adoptsServer(container("ports: [{containerPort: 8080, name: null}], readinessProbe: {httpGet: {port: 8080}}"))},
+	{"adopt-singleton", "a running singleton behind a headless Service becomes the recipe", adoptsSingleton},
+	{"adopt-inject", "a workload with only the sidecar is reported until its app asks", reportsBareInject},
 }
 
 // plain is a patch that turns a recipe into the workload that a user has before.
@@ -43,7 +46,6 @@ func (a *app) adopt(name string) {
 			a.shell(commands)
 		}
 	}
-	a.rolledOut()
 	standbys := func() string { return a.kubectl("get", "pods", "--selector=podlease.io/role=standby", "--output=name") }
 	a.Eventually(standbys).Should(HavePrefix("pod/"), out)
 }
@@ -53,6 +55,7 @@ func adoptsWorker(a *app) {
 	a.apply(a.recipeFile("A queue consumer"), plain)
 	before := j.worker()
 	a.adopt("consumer")
+	a.rolledOut()
 	adopted := j.worker(before)
 	a.run(podleaseTool, "step-down", "consumer")
 	j.worker(adopted)
@@ -71,12 +74,54 @@ func adoptsServer(patches ...string) func(*app) {
 		a.rolledOut()
 		a.visit("/")
 		before := a.server()
+		a.visitDuring("a rollout without podlease", func() {
+			a.kubectl("rollout", "restart", "deployment")
+			a.rolledOut()
+			before = a.server(before)
+		})
 		var adopted string
 		got := a.visitDuring("adoption", func() {
 			a.adopt("orders")
+			a.rolledOut()
 			adopted = a.server(before)
 		})
 		a.Expect(len(got.failures)).To(BeNumerically("<", failOverCost/2), "%v", got.failures)
 		a.expectNoLoss("deletion afterwards", func() { a.deleteHolder(adopted) })
 	}
+}
+
+func adoptsSingleton(a *app) {
+	const fields = "--output=jsonpath={.spec.replicas} {.spec.minReadySeconds} " +
+		"{.spec.strategy.rollingUpdate.maxUnavailable} {.spec.template.metadata.annotations}"
+	recipe := a.recipeFile("A readiness-gated singleton")
+	want := a.kubectl("create", "--dry-run=client", "--filename", recipe, fields)
+	a.apply(recipe, plain, "minReadySeconds: null, strategy: null")
+	a.rolledOut()
+	a.adopt("ledger")
+	got := a.kubectl("get", "deployment/ledger", fields)
+	a.Expect(got).To(ContainSubstring("podlease.io/mode"))
+	a.Expect(want).To(HavePrefix(got))
+	ready := func() string {
+		return a.kubectl("get", "endpointslices",
+			"--output=jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].targetRef.name}")
+	}
+	active := a.kubectl("get", "pods", "--selector=podlease.io/role=active", "--output=jsonpath={.items[*].metadata.name}")
+	a.Eventually(ready).Should(And(Equal(active), HavePrefix("ledger-")))
+}
+
+// reportsBareInject also shows that the kubelet and the tool itself do not count as the app.
+func reportsBareInject(a *app) {
+	const (
+		bare    = `template: {metadata: {annotations: {podlease.io/mode: null, podlease.io/inject: "true"}}}`
+		finding = "no app has asked its sidecar"
+	)
+	recipe := a.recipeFile("One task in a web app")
+	status := func() string { return a.run(podleaseTool, "status") }
+	a.apply(recipe, bare, "replicas: 2", container("args: [count]"))
+	a.rolledOut()
+	a.Eventually(status).Should(ContainSubstring(finding))
+	a.Consistently(status, 5*time.Second, time.Second).Should(ContainSubstring(finding))
+	a.apply(recipe, bare, "replicas: 2")
+	a.rolledOut()
+	a.Eventually(status).Should(And(ContainSubstring("held by"), Not(ContainSubstring(finding))))
 }
