@@ -231,7 +231,7 @@ bench-peers: bench-build ## Compare podlease with other locks, 15 minutes, and w
 	  peers frozen
 
 .PHONY: reproduce
-reproduce: bench-build ## Reproduce faults of other lock libraries, and show podlease without them, 2 minutes
+reproduce: bench-build ## Reproduce faults of other lock libraries, and show podlease without them, 1 minute
 	@$(BIN)/bench --json build/reproductions.json reproductions
 
 .PHONY: fail-over
