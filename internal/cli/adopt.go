@@ -33,8 +33,9 @@ const registryTimeout = 20 * time.Second
 
 type adoptOptions struct {
 	clusterOptions
-	wish                           adopt.Wish
-	filename, output, mode, method string
+	wish                 adopt.Wish
+	filenames            []string
+	output, mode, method string
 }
 
 func (t *tool) adoptCommand() *cobra.Command {
@@ -63,8 +64,8 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 	f.Enum(&o.mode, annotations.Auto, modes, settings.Flag{
 		Name: "mode", Usage: "the value of podlease.io/mode; auto chooses the likeliest, and says why",
 	})
-	f.String(&o.filename, "", settings.Flag{
-		Name: "filename", Short: "f", Usage: "read this manifest instead of a cluster",
+	f.Texts(&o.filenames, settings.Flag{
+		Name: "filename", Short: "f", Usage: "read this manifest instead of a cluster; you can repeat the flag",
 		Allowed: `a file with YAML documents or JSON, or "-" for standard input`,
 	})
 	f.String(&o.Namespace, "", settings.Flag{
@@ -72,8 +73,8 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 		Default: "the manifest's, else the context's",
 	})
 	f.String(&o.wish.Container, "", settings.Flag{
-		Name: "container", Short: "c", Usage: "the container of the app", Default: "the likeliest",
-		Allowed: "the name of one of the Pod's containers",
+		Name: "container", Short: "c", Usage: "the container of the app",
+		Default: "the one that its name or flags suggest", Allowed: "the name of one of the Pod's containers",
 	})
 	f.String(&o.wish.Command, "", settings.Flag{
 		Name: "command", Usage: "the command of a container that has none; the registry is then not asked",

@@ -61,12 +61,12 @@ func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []
 		return f, flags.Reject("namespace", o.Namespace, flags.Allowed("namespace"))
 	}
 	var name workloadName
-	if len(args) > 0 || o.filename == "" {
+	if len(args) > 0 || len(o.filenames) == 0 {
 		if name, err = parseWorkloadName(args); err != nil {
 			return f, err
 		}
 	}
-	if o.filename == "" {
+	if len(o.filenames) == 0 {
 		f, err = o.readCluster(ctx, name)
 	} else {
 		f, err = o.readManifest(ctx, name)
@@ -114,12 +114,19 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 }
 
 func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f adopt.Facts, err error) {
-	objects, err := until(ctx, o.readFile)
-	if err == nil {
-		f.Workload, err = pickWorkload(objects, name, o.Namespace)
+	reject := func(filename string, err error) error {
+		return &settings.Error{Flag: "filename", Text: fmt.Sprintf("--filename %q: %v", filename, err)}
 	}
-	if err != nil {
-		return f, &settings.Error{Flag: "filename", Text: fmt.Sprintf("--filename %q: %v", o.filename, err)}
+	var objects []metav1.Object
+	for _, filename := range o.filenames {
+		read, err := until(ctx, func() ([]metav1.Object, error) { return readManifestFile(filename) })
+		if err != nil {
+			return f, reject(filename, err)
+		}
+		objects = append(objects, read...)
+	}
+	if f.Workload, err = pickWorkload(objects, name, o.Namespace); err != nil {
+		return f, reject(strings.Join(o.filenames, ", "), err)
 	}
 	namespace := cmp.Or(f.Workload.GetNamespace(), o.Namespace)
 	for _, object := range objects { // a chart often leaves the namespace to Helm
@@ -131,11 +138,11 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 	return f, nil
 }
 
-func (o *adoptOptions) readFile() ([]metav1.Object, error) {
-	if o.filename == "-" {
+func readManifestFile(name string) ([]metav1.Object, error) {
+	if name == "-" {
 		return manifest.Read(os.Stdin)
 	}
-	file, err := os.Open(o.filename)
+	file, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}

@@ -228,3 +228,13 @@ func TestAdoptExplainsAWrongManifest(t *testing.T) {
 		}
 	}
 }
+
+func TestAdoptReadsEachFile(t *testing.T) {
+	text := fmt.Sprintf(chart, "127.0.0.1:1/operator")
+	workload := strings.LastIndex(text, "---")
+	code, stdout, stderr := podlease(t, nil, "adopt", "--command=/manager",
+		"-f", writeFile(t, "service.yaml", text[:workload]), "-f", writeFile(t, "workload.yaml", text[workload:]))
+	if code != 0 || !strings.Contains(stdout, ": mode server") {
+		t.Errorf("exit code %d, %s%s: want the mode server, because of the Service", code, stdout, stderr)
+	}
+}

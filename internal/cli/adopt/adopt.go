@@ -48,7 +48,7 @@ type Plan struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// Mode is empty if the workload uses podlease without one.
+	// Mode is empty if the workload uses podlease without one, or if the app's container is unknown.
 	Mode         string        `json:"mode"`
 	Why          string        `json:"why"`
 	Alternatives []Alternative `json:"alternatives"`
@@ -73,6 +73,10 @@ type planner struct {
 	services []*corev1.Service // that select the Pods today
 	clients  []link
 	reach    reach
+	// appUnknown says that the plan has only a blocker, because all else depends on the app's container.
+	appUnknown bool
+	// pinned is the number of replicas that a step has given the autoscaler, or 0.
+	pinned int32
 
 	// future has the workload and its Services after the steps so far.
 	future map[target]metav1.Object
@@ -81,6 +85,10 @@ type planner struct {
 // Decide makes the plan for a workload.
 func Decide(facts Facts, wish Wish) Plan {
 	p := begin(facts, wish)
+	if p.appUnknown {
+		p.Why, p.Patch = "adopt does not know the app's container", Tree{}
+		return p.Plan
+	}
 	p.chooseCommand()
 	p.Patch = p.annotationPatch()
 	if !p.usesPodlease() {
@@ -110,11 +118,14 @@ func begin(facts Facts, wish Wish) *planner {
 	for _, s := range p.services {
 		p.future[serviceTarget(s)] = s
 	}
+	p.followAutoscaler()
 	if p.usesPodlease() {
 		p.keepMode()
 		return p
 	}
-	p.chooseApp()
+	if p.appUnknown = !p.chooseApp(); p.appUnknown {
+		return p
+	}
 	p.clients = p.findClients()
 	p.chooseMode()
 	p.chooseReach()

@@ -115,6 +115,11 @@ func (p *planner) podPortOf(port corev1.ServicePort) (podPort, bool) {
 	return podPort{number, "", fmt.Sprint("/containers/", app), -1}, !named && app >= 0
 }
 
+func (p *planner) leadsToApp(l link) bool {
+	app, _ := p.podPortOf(corev1.ServicePort{})
+	return l.container == app.container
+}
+
 func (p *planner) chooseReach() {
 	switch {
 	case p.Mode == annotations.ModeServer:
@@ -122,6 +127,9 @@ func (p *planner) chooseReach() {
 		p.chooseForwards()
 	case p.Mode != annotations.ModeWorker || p.shape.batch():
 	case !slices.ContainsFunc(p.clients, func(l link) bool { return l.service.Spec.Selector[annotations.Role] == "" }):
+	case p.shape.several() && !slices.ContainsFunc(p.clients, p.leadsToApp) && len(p.today.App.Ports) == 0:
+		p.block("Service %s leads to another container than %q, and only the active Pod would serve it: move %[2]q to "+
+			"a workload of its own, or use --mode server if it gets the requests", p.clients[0].service.Name, p.today.AppName())
 	case p.shape.allowsUnreadyStandbys() &&
 		!slices.ContainsFunc(p.clients, func(l link) bool { return l.service.Spec.PublishNotReadyAddresses }):
 		p.reach = byReadiness
@@ -140,13 +148,12 @@ func (p *planner) chooseForwards() {
 		return slices.ContainsFunc(p.links(), func(l link) bool { return l.name == name && p.forMetrics(l) }) &&
 			!slices.ContainsFunc(p.clients, func(l link) bool { return l.name == name })
 	})
-	app, _ := p.podPortOf(corev1.ServicePort{})
 	for _, l := range p.forwarded() {
 		if slices.Contains(names, l.name) {
 			continue
 		}
 		names = append(names, l.name)
-		if l.container == app.container {
+		if p.leadsToApp(l) {
 			byMode = append(byMode, l.name) // once a step has named the port
 		}
 	}

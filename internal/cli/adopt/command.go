@@ -25,7 +25,7 @@ type ImageConfig struct {
 // returns the architectures on which the Pods can run with podlease.
 func ImageToRead(facts Facts, wish Wish) (image string, architectures []string) {
 	p := begin(facts, wish)
-	if !p.lacksCommand() || wish.Command != "" {
+	if p.appUnknown || !p.lacksCommand() || wish.Command != "" {
 		return "", nil
 	}
 	if only := p.today.Pod.Spec.NodeSelector[corev1.LabelArchStable]; only != "" {

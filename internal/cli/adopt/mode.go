@@ -89,21 +89,33 @@ func (p *planner) possibleModes() []Alternative {
 }
 
 // chooseApp names the app among several containers. Charts often put a proxy first, which the
-// webhook would guess.
-func (p *planner) chooseApp() {
-	pod := p.today.Pod
-	name := p.wish.Container
-	if name == "" && len(podplan.OwnContainers(pod)) > 1 && len(p.today.Guess()) > 0 {
-		name = p.likeliestApp()
+// webhook would guess. It reports false if the user must name the app.
+func (p *planner) chooseApp() bool {
+	pod, name := p.today.Pod, p.wish.Container
+	own := podplan.OwnContainers(pod)
+	switch {
+	case name != "":
+	case len(p.today.Guess()) == 0:
+		return true
+	default:
+		if name = p.likeliestApp(); name == "" {
+			p.block("adopt cannot tell which container is the app, and podlease stops no other one: "+
+				"give one of %s in --container", strings.Join(own, ", "))
+			return false
+		}
 		p.warn("adopt guesses that container %q is the app: otherwise use --container", name)
 	}
-	if name == "" {
-		return
+	app := podview.Named(pod.Spec.Containers, name)
+	if app == nil {
+		p.block("--container %q is not in the Pod template: want one of %s", name, strings.Join(own, ", "))
+		return false
 	}
 	p.set(annotations.AppContainer, name)
-	p.today.App = podview.Named(pod.Spec.Containers, name) // the webhook refuses a wrong name
+	p.today.App = app
+	return true
 }
 
+// likeliestApp is empty if nothing but their order distinguishes the containers.
 func (p *planner) likeliestApp() string {
 	own := podplan.OwnContainers(p.today.Pod)
 	for _, likely := range []func(string) bool{
@@ -115,7 +127,7 @@ func (p *planner) likeliestApp() string {
 			return own[n]
 		}
 	}
-	return own[0]
+	return ""
 }
 
 var (

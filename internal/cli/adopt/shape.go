@@ -39,7 +39,15 @@ func shapeOf(workload metav1.Object) shape {
 	return s
 }
 
-func (s shape) batch() bool { return s.cronJob != nil || s.job != nil }
+// jobSpec is nil unless the workload is a Job or a CronJob.
+func (s shape) jobSpec() *batchv1.JobSpec {
+	if s.cronJob != nil {
+		return &s.cronJob.JobTemplate.Spec
+	}
+	return s.job
+}
+
+func (s shape) batch() bool { return s.jobSpec() != nil }
 
 // several reports whether several Pods run all the time.
 func (s shape) several() bool { return s.replicas > 1 || s.daemonSet != nil }

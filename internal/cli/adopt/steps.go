@@ -105,6 +105,9 @@ func (p *planner) endsOldPodsFirst() bool {
 func (p *planner) replacePods() {
 	apart := p.endsOldPodsFirst()
 	p.warnAboutRollout(apart)
+	if p.gated() && p.shape.replicas > 0 {
+		p.pinAutoscaler(p.shape.replicas, "Only one Pod will be Ready, so the next steps must know how many there are.")
+	}
 	if apart && p.shape.deployment != nil && !p.shape.recreates() {
 		p.step("Set the strategy Recreate. An old Pod obeys no lease, so it must end before a new one starts.",
 			p.merge(p.workload(), nest("spec.strategy", Tree{"type": "Recreate", "rollingUpdate": nil})))
@@ -233,7 +236,7 @@ func (p *planner) addStandbys(running int32, apart bool) {
 	if len(commands) > 0 {
 		p.step(text+"podlease now keeps the Pods apart.", commands...)
 	}
-	p.pinAutoscaler(replicas)
+	p.pinAutoscaler(replicas, "More replicas would only be more standbys, and one replica has none.")
 }
 
 // wantsStandby is false if a second Pod could not start, or would take over with other data.

@@ -32,11 +32,19 @@ func (p *planner) warnAboutSurroundings() {
 		return
 	}
 	others := slices.DeleteFunc(podplan.OwnContainers(p.today.Pod), func(c string) bool { return c == p.today.AppName() })
-	if len(others) > 0 {
+	switch {
+	case len(others) > 0 && p.Mode == annotations.ModeCron:
+		p.warn("a Pod skips the command of a run that has succeeded, and its Job then ends only if %s ends by "+
+			"itself: make that a native sidecar", strings.Join(others, ", "))
+	case len(others) > 0:
 		p.warn("podlease stops only container %q: %s also runs in each standby",
 			p.today.AppName(), strings.Join(others, ", "))
 	}
-	if p.shape.batch() {
+	if job := p.shape.jobSpec(); job != nil {
+		if job.ActiveDeadlineSeconds != nil {
+			p.warn("activeDeadlineSeconds also counts the wait for the lease, so a Job may fail while another one " +
+				"works: remove it, or limit the time in the command")
+		}
 		return
 	}
 	if p.shape.several() && p.ownElection() == "" {
@@ -131,18 +139,27 @@ func (p *planner) autoscaler() *autoscalingv1.HorizontalPodAutoscaler {
 	return nil
 }
 
-func (p *planner) pinAutoscaler(replicas int32) {
+// followAutoscaler assumes its least replicas, because a chart with an autoscaler sets none.
+func (p *planner) followAutoscaler() {
 	a := p.autoscaler()
-	if a == nil || !p.stopsStandbys() {
+	if a != nil && a.Spec.MinReplicas != nil && p.shape.replicas > 0 && p.shape.replicas < *a.Spec.MinReplicas {
+		p.shape.replicas = *a.Spec.MinReplicas
+		_ = p.merge(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas})) // only for the checks
+	}
+}
+
+func (p *planner) pinAutoscaler(replicas int32, why string) {
+	a := p.autoscaler()
+	if a == nil || !p.stopsStandbys() || replicas == p.pinned && replicas > 0 {
 		return
 	}
-	const why = "More replicas would only be more standbys, and one replica has none."
+	p.pinned = replicas
 	if owner := metav1.GetControllerOf(a); owner != nil {
 		p.step(fmt.Sprintf("Set the least and the most replicas of %s %s to %d. %s", owner.Kind, owner.Name, replicas, why))
 		return
 	}
 	limits := Tree{"minReplicas": max(replicas, 1), "maxReplicas": max(replicas, 1)}
-	p.step("Fix the number of replicas in the autoscaler, or delete it. "+why,
+	p.step("Give the autoscaler one number of replicas, or delete it. "+why,
 		p.merge(target("horizontalpodautoscaler/"+a.Name), nest("spec", limits)))
 }
 

@@ -76,6 +76,9 @@ func decode(document []byte) ([]metav1.Object, error) {
 	if err := json.Unmarshal(document, object); err != nil {
 		return nil, fmt.Errorf("%s: %w", kind.Kind, err)
 	}
+	if scaled, ok := object.(*scaledObject); ok {
+		object = scaled.autoscaler()
+	}
 	if object.GetName() == "" {
 		object.SetName(strings.TrimSuffix(object.GetGenerateName(), "-"))
 	}
@@ -121,6 +124,8 @@ func newObject(kind schema.GroupKind) metav1.Object {
 		return &corev1.PersistentVolumeClaim{}
 	case "HorizontalPodAutoscaler.autoscaling": // all versions have the same target and limits
 		return &autoscalingv1.HorizontalPodAutoscaler{}
+	case "ScaledObject.keda.sh":
+		return &scaledObject{}
 	case "NetworkPolicy.networking.k8s.io":
 		return &networkingv1.NetworkPolicy{}
 	}

@@ -107,7 +107,7 @@ func (f *Flags) Addresses(p *[]string, flag Flag) {
 
 // Texts adds a flag that may be repeated. Each value may contain commas.
 func (f *Flags) Texts(p *[]string, flag Flag) {
-	f.set.Var(&texts{values: p}, flag.Name, flag.Usage)
+	f.set.VarP(&texts{values: p}, flag.Name, flag.Short, flag.Usage)
 	f.describe(flag)
 }
 
