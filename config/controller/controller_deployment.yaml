@@ -50,7 +50,7 @@ spec:
         - name: POD_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: GOMEMLIMIT
-          value: 50MiB
+          value: 64MiB
         ports:
         - {name: webhook, containerPort: 9443, protocol: TCP}
         - {name: http-metrics, containerPort: 8080, protocol: TCP}

@@ -136,7 +136,7 @@ func startReplica(ctx context.Context, flags ...string) *replica {
 		"--certificate-interval=200ms", "--drain=1s",
 	}, flags...)
 	cmd := exec.CommandContext(context.Background(), program, args...)
-	cmd.Env = []string{"GOMEMLIMIT=50MiB"}
+	cmd.Env = []string{"GOMEMLIMIT=64MiB"} // as in the chart
 	var err error
 	r.process, err = child.Start(cmd)
 	Expect(err).NotTo(HaveOccurred())

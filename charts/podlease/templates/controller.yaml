@@ -86,8 +86,11 @@ spec:
         env:
         - name: POD_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+        {{- /* Near this limit, Go collects garbage without pause. The other half is for the program's code, and for peaks. */}}
+        {{- with ((.Values.resources).limits).memory }}
         - name: GOMEMLIMIT
-          value: 50MiB
+          value: {{ max 50 (div (include "podlease.mebibytes" (toString .)) 2) }}MiB
+        {{- end }}
         ports:
         - {name: webhook, containerPort: {{ .Values.webhook.port }}, protocol: TCP}
         - {name: http-metrics, containerPort: {{ $metricsPort }}, protocol: TCP}

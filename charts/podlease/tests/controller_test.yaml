@@ -23,6 +23,7 @@ tests:
   - equal: {path: "spec.template.spec.containers[0].image", value: "r.example/controller:1"}
   - equal: {path: "spec.template.spec.containers[0].imagePullPolicy", value: Always}
   - equal: {path: "spec.template.spec.containers[0].resources.limits.memory", value: 1Gi}
+  - contains: {path: "spec.template.spec.containers[0].env", content: {name: GOMEMLIMIT, value: 512MiB}}
   - contains: {path: "spec.template.spec.containers[0].args", content: --leader-election=false}
   - equal: {path: spec.template.spec.imagePullSecrets, value: [{name: pull}]}
   - equal: {path: spec.template.spec.nodeSelector, value: {disk: ssd, kubernetes.io/os: linux}}
@@ -65,3 +66,15 @@ tests:
   - equal: {path: spec.strategy.rollingUpdate, value: {maxUnavailable: 1, maxSurge: 0}}
   - contains: {path: "spec.template.spec.containers[0].args", content: "--metrics-listen=:9444"}
   - contains: {path: "spec.template.spec.containers[0].ports", content: {name: health, containerPort: 9445, protocol: TCP}}
+
+- it: gives Go at least 50 MiB
+  documentSelector: {path: kind, value: Deployment}
+  set: {resources.limits.memory: 80M}
+  asserts:
+  - contains: {path: "spec.template.spec.containers[0].env", content: {name: GOMEMLIMIT, value: 50MiB}}
+
+- it: does not limit Go without a limit of the container
+  documentSelector: {path: kind, value: Deployment}
+  set: {resources.limits: null}
+  asserts:
+  - notContains: {path: "spec.template.spec.containers[0].env", content: {name: GOMEMLIMIT}, any: true}
