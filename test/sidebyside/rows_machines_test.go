@@ -40,7 +40,10 @@ func holderOn(node string) func(*side) {
 			return
 		}
 		if pod := s.podFields(".metadata.name", "--field-selector=spec.nodeName="+node)[0]; s.holder() != pod {
-			s.run(s.cluster.tool, "step-down", s.workload.Metadata.Name, "--namespace", s.namespace, "--to", pod)
+			s.Eventually(func() (string, error) { // the tool refuses until the standby's app listens
+				return output(s.ctx, "", s.cluster.tool,
+					"step-down", s.workload.Metadata.Name, "--namespace", s.namespace, "--to", pod)
+			}).WithTimeout(timeout).WithPolling(poll).ShouldNot(BeEmpty())
 			s.Expect(s.holder()).To(Equal(pod))
 		}
 	}

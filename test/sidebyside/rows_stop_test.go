@@ -81,6 +81,7 @@ var _ = add(
 			s.kubectl("delete", "pod", s.holder(), "--grace-period=0", "--force")
 			s.wait(8 * time.Second) // the kubelet still has to stop the containers
 		},
+		bound: bound{idle: 750 * time.Millisecond, why: "the sidecar allows for a late SIGKILL"},
 	},
 	row{
 		name: "stop-postgres-delete", event: "deletion of PostgreSQL with an open session",
