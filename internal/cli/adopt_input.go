@@ -142,7 +142,7 @@ func readManifestFile(name string) ([]metav1.Object, error) {
 	if name == "-" {
 		return manifest.Read(os.Stdin)
 	}
-	file, err := os.Open(name)
+	file, err := os.Open(name) //nolint:gosec // the user names the file
 	if err != nil {
 		return nil, err
 	}
