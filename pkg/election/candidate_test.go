@@ -870,6 +870,15 @@ func TestAnIneligibleMajorityEndsRunOnlyAtTheStart(t *testing.T) {
 		w.servers[0].Fail(nil)
 		a.activeWithin(ttl)
 	})
+	bubble(t, func(w *world) {
+		w.servers[0].Fail(unfit)
+		w.servers[1].Fail(unfit)
+		a := w.run("a", func(c *election.Config) { c.WaitForEligible = true })
+		time.Sleep(3 * ttl)
+		a.wantStandby("no quorum")
+		w.servers[0].Fail(nil)
+		a.activeWithin(ttl)
+	})
 }
 
 func TestChangedReportsOnlyChanges(t *testing.T) {
