@@ -128,7 +128,7 @@ func turnsPoliciesOff(i installation) {
 }
 
 func survivesRollback(i installation) {
-	for _, r := range []release.Release{secondRelease, release.Last()} {
+	for _, r := range []release.Release{secondRelease, beforeModes, release.Last()} {
 		i.removeAll()
 		i.installReleased(r)
 		i.install(chart, "--reuse-values")
