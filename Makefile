@@ -4,6 +4,10 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-builtin-rules
 
+# As in hack/go-env: with the same settings everywhere, Go compiles each package only once.
+export CGO_ENABLED := 0
+export GOFLAGS := $(strip $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath)
+
 BIN := bin
 GOTESTSUM := $(BIN)/gotestsum
 GOLANGCI_LINT := $(BIN)/golangci-lint
@@ -269,7 +273,7 @@ lint-scripts: $(ACTIONLINT) ## Check the shell scripts and the GitHub workflows
 	$(ACTIONLINT)
 	@! grep -nE 'uses: [^.]' .github/workflows/* | grep -vE '@[0-9a-f]{40} # v[0-9.]+$$' || \
 	  { echo "pin each action to a commit, with its version in a comment" >&2; exit 1; }
-	grep -rlE '^#!/usr/bin/env bash' .ci hack test | xargs shellcheck
+	grep -rlE '^#!/usr/bin/env bash' .ci hack test | xargs shellcheck --external-sources hack/go-env
 
 .PHONY: fmt
 fmt: $(GOLANGCI_LINT) ## Format the code
