@@ -22,8 +22,18 @@ import (
 	"github.com/podlease/podlease/internal/testkit/child"
 )
 
-// version is the Kubernetes version that test/cluster/cluster builds.
-const version = "v1.37.2"
+// version returns the Kubernetes version that test/cluster/cluster uses.
+func version() string {
+	const newest, packaged = "v1.37.2", "v1.34.3"
+	asked := os.Getenv("KUBE_VERSION")
+	if _, err := exec.LookPath("micromamba"); err == nil && asked == "" {
+		return packaged
+	}
+	if asked == "" || asked == "newest" {
+		return newest
+	}
+	return asked
+}
 
 // startTimeout limits the wait until the API server is ready. It is long, because the machine may
 // be busy.
@@ -51,7 +61,7 @@ func Binaries() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(cache, "podlease-cluster", "bin-"+version)
+	dir := filepath.Join(cache, "podlease-cluster", "bin-"+version())
 	if assets := os.Getenv("KUBEBUILDER_ASSETS"); assets != "" {
 		dir = assets
 	}
