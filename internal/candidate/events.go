@@ -133,7 +133,7 @@ func (m *Machine) record(e Event) {
 // onLost reports a loss if it takes time from the workload.
 func (m *Machine) onLost(reason string) {
 	kind := Released
-	if m.inTerm() || m.FinishFor() > 0 {
+	if m.inTerm() || m.FinishFor() > 0 || m.acts[Work] {
 		kind = Lost
 	}
 	m.lossReason, m.term.lost, m.term.lostAt = reason, true, m.now

@@ -84,6 +84,8 @@ var events = map[string]Event{
 	"command-ended": {Kind: CommandEnded}, "command-failed": {Kind: CommandEnded, Failed: true},
 	"command-lives":     {Kind: ActorSeen, Actor: Command, Acts: true},
 	"command-gone":      {Kind: ActorSeen, Actor: Command},
+	"function-runs":     {Kind: ActorSeen, Actor: Work, Acts: true},
+	"function-returns":  {Kind: ActorSeen, Actor: Work},
 	"forwarder-passes":  {Kind: ActorSeen, Actor: Forwarder, Acts: true},
 	"forwarder-closed":  {Kind: ActorSeen, Actor: Forwarder},
 	"one-of-two-ended":  {Kind: CommandEnded, OthersRun: true},

@@ -157,8 +157,9 @@ type Candidate struct {
 	watch     nodeWatch
 	conflict  bool // the last check found settings that conflict with the holder's
 
-	working    bool                    // the function that Lead has called runs
-	cancelWork context.CancelCauseFunc // ends that function; may be nil
+	working     bool                    // the function that Lead has called runs
+	cancelWork  context.CancelCauseFunc // ends that function's context; may be nil
+	cancelLease context.CancelCauseFunc // ends its LeaseContext; may be nil
 }
 
 // Health has the values for liveness and readiness checks.

@@ -43,7 +43,11 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 		lockCtx, leaveLock := context.WithCancel(ctx)
 		c.lockCtx, c.leaveLock = lockCtx, leaveLock
 		c.watchdog = time.AfterFunc(c.opt.TTL, leaveLock) // an earlier one soon ends the earlier lockCtx
-		c.tasks.Go(func() { c.contend(lockCtx) })
+		c.tasks.Go(func() {
+			if lease := c.contend(lockCtx); lease != nil {
+				c.awaitEnd(ctx, lease)
+			}
+		})
 	case candidate.StopContending:
 		c.leaveLock()
 	case candidate.Renew:
@@ -120,9 +124,9 @@ func (c *Candidate) start(
 	})
 }
 
-// contend acquires the lease, unless ctx ends first. Only the loop starts renewals, so a candidate
-// whose loop hangs when it acquires the lease does not keep it.
-func (c *Candidate) contend(ctx context.Context) {
+// contend acquires the lease, or returns nil if ctx ends first. Only the loop starts renewals, so a
+// candidate whose loop hangs when it acquires the lease does not keep it.
+func (c *Candidate) contend(ctx context.Context) *redlock.Lease {
 	lease, err := c.contender.Acquire(ctx)
 	if err != nil {
 		e := candidate.Event{Kind: candidate.ContendingEnded}
@@ -132,12 +136,27 @@ func (c *Candidate) contend(ctx context.Context) {
 			c.cfg.Log.Info("lease not acquired", "reason", e.Reason)
 		}
 		c.step(e)
-		return
+		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lease = lease
 	c.apply(candidate.Event{Kind: candidate.Acquired, Token: lease.FencingToken()})
+	return lease
+}
+
+// awaitEnd steps the machine when the lease ends, unless ctx ends first. That ends the term, and
+// the contexts of Lead's function. It calls no code of the user, so it works while the log or a
+// callback blocks the loop.
+func (c *Candidate) awaitEnd(ctx context.Context, lease *redlock.Lease) {
+	for left := lease.Remaining(); left > 0; left = lease.Remaining() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(left, c.opt.RenewInterval)): // Go's timers do not count a suspend
+		}
+	}
+	c.step(candidate.Event{Kind: candidate.Tick})
 }
 
 // renew renews the lease until ctx ends or the lease is lost.

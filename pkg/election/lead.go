@@ -16,7 +16,8 @@ var ErrInactive = errors.New("no longer active")
 // becomes active. The context of work ends with ctx, and when the candidate stops being active.
 //
 // The candidate renews its lease until work has returned or panicked, and releases it only then.
-// After a loss, work has the stop budget to return.
+// After a loss, work has the stop budget to return. If work continues after a planned end, it
+// learns of a loss from [LeaseContext]. Both contexts end in time even if Config.Log blocks.
 //
 // If work returns nil or the context's error after its context has ended, Lead waits for the next
 // term. Otherwise Lead ends the candidate and returns the result of work. If the candidate ends
@@ -50,13 +51,32 @@ func (c *Candidate) Lead(ctx context.Context, work func(context.Context, Leaders
 	return nil
 }
 
+type leaseContextKey struct{}
+
+// LeaseContext returns a context for finishing work after a planned end of the term. ctx must be
+// the context that [Candidate.Lead] has passed to its function, or derive from it. For any other
+// context, LeaseContext returns ctx.
+//
+// The result has the values of Lead's context, but outlasts a step-down, a pause, a drain and the
+// end of that context. It ends when the function returns, or when the lease is lost. After a loss,
+// context.Cause wraps redlock.ErrLost, and the function has the stop budget to return.
+func LeaseContext(ctx context.Context) context.Context {
+	if held, ok := ctx.Value(leaseContextKey{}).(context.Context); ok {
+		return held
+	}
+	return ctx
+}
+
 // workIfActive calls work if the candidate is active. again says that Lead continues.
 func (c *Candidate) workIfActive(
 	ctx context.Context, work func(context.Context, Leadership) error,
 ) (again bool, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	// Without the key, held would inherit the LeaseContext of an outer Lead.
+	held, cancelLease := context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), leaseContextKey{}, nil))
+	defer cancelLease(nil)
+	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, leaseContextKey{}, held))
 	defer cancel(nil)
-	l := c.beginWork(cancel)
+	l := c.beginWork(cancel, cancelLease)
 	if !l.Active() {
 		return true, nil
 	}
@@ -67,12 +87,12 @@ func (c *Candidate) workIfActive(
 }
 
 // beginWork returns the leadership. If that is active, the machine now waits for the work.
-func (c *Candidate) beginWork(cancel context.CancelCauseFunc) Leadership {
+func (c *Candidate) beginWork(cancelWork, cancelLease context.CancelCauseFunc) Leadership {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l := c.apply(candidate.Event{Kind: candidate.Tick})
 	if l.Active() {
-		c.working, c.cancelWork = true, cancel
+		c.working, c.cancelWork, c.cancelLease = true, cancelWork, cancelLease
 		c.apply(candidate.Event{Kind: candidate.Tick})
 	}
 	return l
@@ -81,12 +101,17 @@ func (c *Candidate) beginWork(cancel context.CancelCauseFunc) Leadership {
 func (c *Candidate) endWork() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.working = false
+	c.working, c.cancelWork, c.cancelLease = false, nil, nil
 	c.apply(candidate.Event{Kind: candidate.Tick})
 }
 
-// interruptWork ends the context of the work unless the candidate is active. It needs the mutex.
+// interruptWork ends the context of the work unless the candidate is active, and its LeaseContext
+// unless the candidate holds the lease. It needs the mutex.
 func (c *Candidate) interruptWork(l Leadership) {
+	if c.cancelLease != nil && !c.machine.Holding() {
+		c.cancelLease(c.lease.Err())
+		c.cancelLease = nil
+	}
 	if c.cancelWork == nil || l.Active() {
 		return
 	}

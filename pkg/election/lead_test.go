@@ -3,8 +3,11 @@ package election_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/go-logr/logr/funcr"
 
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -12,7 +15,7 @@ import (
 )
 
 // idle returns a candidate that does not run yet.
-func (w *world) idle() (*election.Candidate, *redlock.Locker) {
+func (w *world) idle(change ...func(*election.Config)) (*election.Candidate, *redlock.Locker) {
 	w.t.Helper()
 	locker, err := redlock.New(redlocktest.Nodes(w.servers...), redlock.Options{
 		TTL: ttl, StopBudget: stopBudget, KeyPrefix: "podlease:", Identity: "leader",
@@ -22,7 +25,11 @@ func (w *world) idle() (*election.Candidate, *redlock.Locker) {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(locker.Close)
-	c, err := election.New(locker, election.Config{Lock: "orders", Log: strict()})
+	cfg := election.Config{Lock: "orders", Log: strict()}
+	for _, f := range change {
+		f(&cfg)
+	}
+	c, err := election.New(locker, cfg)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -76,6 +83,91 @@ func TestLeadCallsTheFunctionForEachTerm(t *testing.T) {
 		})
 		if !errors.Is(err, failure) || len(tokens) != 2 || tokens[1] <= tokens[0] {
 			w.t.Errorf("error %v after the tokens %v, want the failure of the second term", err, tokens)
+		}
+	})
+}
+
+// wantLoss waits for the end of ctx, which must come from a loss, and within the given time.
+func (w *world) wantLoss(ctx context.Context, within time.Duration) {
+	w.t.Helper()
+	select {
+	case <-ctx.Done():
+	case <-time.After(within):
+	}
+	if why := context.Cause(ctx); !errors.Is(why, redlock.ErrLost) {
+		w.t.Errorf("cause %v after %v, want a loss", why, within)
+	}
+}
+
+func TestLeadEndsItsFunctionWhileTheLogIsBlocked(t *testing.T) {
+	bubble(t, func(w *world) {
+		unblock := make(chan struct{})
+		c, _ := w.idle(func(cfg *election.Config) {
+			cfg.Log = funcr.New(func(_, _ string) { <-unblock }, funcr.Options{})
+		})
+		done := errors.New("done")
+		err := c.Lead(w.t.Context(), func(ctx context.Context, _ election.Leadership) error {
+			defer close(unblock)
+			w.wantLoss(ctx, 2*ttl-stopBudget) // the renewals go on for a TTL
+			w.wantLoss(election.LeaseContext(ctx), 0)
+			return done
+		})
+		if !errors.Is(err, done) {
+			w.t.Errorf("error %v, want that of the function", err)
+		}
+	})
+}
+
+func TestLeadReportsALossAfterAPlannedEnd(t *testing.T) {
+	for name, end := range map[string]func(*election.Candidate, context.CancelFunc) error{
+		"step-down": func(c *election.Candidate, _ context.CancelFunc) error { return c.StepDown(0) },
+		"pause":     func(c *election.Candidate, _ context.CancelFunc) error { return c.Pause() },
+		"drain":     func(c *election.Candidate, _ context.CancelFunc) error { return c.Drain() },
+		"shutdown":  func(_ *election.Candidate, cancel context.CancelFunc) error { cancel(); return nil },
+	} {
+		bubble(t, func(w *world) {
+			var events []election.EventKind
+			c, _ := w.idle(func(cfg *election.Config) {
+				cfg.OnEvent = func(e election.Event) { events = append(events, e.Kind) }
+			})
+			ctx, cancel := context.WithCancel(w.t.Context())
+			err := c.Lead(ctx, func(ctx context.Context, _ election.Leadership) error {
+				defer cancel()
+				if err := end(c, cancel); err != nil {
+					return err
+				}
+				<-ctx.Done()
+				time.Sleep(3 * ttl)
+				if err := election.LeaseContext(ctx).Err(); err != nil {
+					w.t.Errorf("%s: the lease's context has ended with %v, but the lease is renewed", name, err)
+				}
+				for _, s := range w.servers {
+					s.Freeze()
+					defer s.Thaw()
+				}
+				w.wantLoss(election.LeaseContext(ctx), ttl-stopBudget)
+				return nil
+			})
+			if err != nil || !slices.Contains(events, election.LeaderLost) || slices.Contains(events, election.LeaderReleased) {
+				w.t.Errorf("%s: error %v and events %v, want a loss and no release", name, err, events)
+			}
+		})
+	}
+}
+
+func TestALeaseContextEndsWithItsFunction(t *testing.T) {
+	bubble(t, func(w *world) {
+		c, _ := w.idle()
+		held := election.LeaseContext(w.t.Context())
+		if held != w.t.Context() {
+			w.t.Error("outside Lead, want the context itself")
+		}
+		_ = c.Lead(w.t.Context(), func(ctx context.Context, _ election.Leadership) error {
+			held = election.LeaseContext(ctx)
+			return nil
+		})
+		if why := context.Cause(held); !errors.Is(why, context.Canceled) {
+			w.t.Errorf("cause %v, want a cancellation", why)
 		}
 	})
 }

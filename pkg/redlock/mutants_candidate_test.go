@@ -9,6 +9,7 @@ var candidateMutants = []mutant{
 	endOfTerm("does not wait for an app that still answers", "actors.go", `case answers:`, `case false:`),
 	endOfTerm("counts the stop budget of a loss from the step-down", "machine.go", `m.term.budgetFrom = now`, ``),
 	endOfTerm("lets a command finish without a lease", "actors.go", `m.acts[a] && m.Holding()`, `m.acts[a]`),
+	endOfTerm("hides a loss from the function of Lead", "events.go", ` || m.acts[Work]`, ``),
 	endOfTerm("ignores the app's last 2 s", "events.go", `m.orders.appKilledBy = m.appKilledBy()`, ``),
 	endOfTerm("trusts a check from before SIGTERM", "events.go",
 		`m.orders.shutdown, m.term.seenStopped = true, false`, `m.orders.shutdown = true`),
