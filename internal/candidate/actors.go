@@ -74,6 +74,8 @@ func (m *Machine) appGoneBy() time.Duration {
 	switch {
 	case m.term.reportedStopped:
 		return 0
+	case !m.orders.shutdown && m.awaitsContainers():
+		return never
 	case !m.orders.shutdown:
 		return m.budgetEnd()
 	case m.settings.NativeSidecar && answers: // after a failed liveness probe, only the sidecar restarts
@@ -95,6 +97,9 @@ func (m *Machine) decideStopping() bool {
 			return false
 		}
 		goneBy = max(goneBy, w.goneBy)
+	}
+	if m.now >= goneBy && m.Unstopped() && !m.stepsDownOnDelete() {
+		return m.become(Closed, causeRestart)
 	}
 	if m.now >= goneBy {
 		return m.become(Releasing, causeStopped)

@@ -23,7 +23,7 @@ const (
 	CommandEnded                     // the workload is a command, and it has exited; Event.Failed
 	Prioritize                       // contend with Event.Priority
 	SetGrace                         // the grace period is Event.Grace
-	Start                            // the driver is ready
+	Start                            // the driver is ready; Event.Orders from before a restart
 	Shutdown                         // release the lease and end
 	Acquired                         // the candidate acquired the lease; Event.Token
 	ContendingEnded                  // the candidate no longer contends, because of StopContending or of Event.Reason
@@ -37,6 +37,7 @@ const (
 type Event struct {
 	Kind        EventKind
 	Rest, Grace time.Duration
+	Orders      Orders
 	Priority    int
 	Token       uint64
 	Job         int
@@ -64,6 +65,8 @@ const (
 	StopContending                   // stop contending, and answer with Acquired or ContendingEnded
 	Renew                            // renew the lease from now on
 	LetExpire                        // stop renewing the lease
+	Restart                          // stop renewing the lease, and exit at once; Effect.Reason
+	KeepOrders                       // store Effect.Orders for the Start after a restart
 	SetPriority                      // contend with Effect.Priority
 	Elected                          // for people: the candidate has a lease with a fencing token
 	Lost                             // for people: the lease was lost
@@ -82,6 +85,7 @@ type Effect struct {
 	Token    uint64
 	Reason   string
 	Took     time.Duration
+	Orders   Orders
 }
 
 // orders are the instructions from the control API, annotations and signals.
@@ -102,6 +106,8 @@ type orders struct {
 func (m *Machine) record(e Event) {
 	switch e.Kind {
 	case Start:
+		m.kept = e.Orders
+		m.orders.paused, m.orders.rest = m.orders.paused || e.Orders.Paused, max(m.orders.rest, e.Orders.Rest)
 		m.start(Publish, answerLimit)
 	case Acquired:
 		m.onAcquired(e)
@@ -133,7 +139,7 @@ func (m *Machine) record(e Event) {
 // onLost reports a loss if it takes time from the workload.
 func (m *Machine) onLost(reason string) {
 	kind := Released
-	if m.inTerm() || m.FinishFor() > 0 || m.acts[Work] {
+	if m.inTerm() || m.FinishFor() > 0 || m.acts[Work] || m.Unstopped() {
 		kind = Lost
 	}
 	m.lossReason, m.term.lost, m.term.lostAt = reason, true, m.now
@@ -236,6 +242,8 @@ func (m *Machine) Refusal(e Event) string {
 	holds := m.inTerm() || m.phase == Stopping
 	stepsDown := e.Kind == StepDown || e.Kind == Abdicate
 	switch {
+	case m.settings.Restarts && m.phase == Closed && !o.shutdown && (e.Kind == Pause || e.Kind == Resume):
+		return "cannot store the order: this candidate restarts: try again"
 	case stepsDown && e.Rest < 0:
 		return "cannot step down for " + e.Rest.String() + ": use a duration of at least 0s"
 	case stepsDown && !holds:

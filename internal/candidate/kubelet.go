@@ -35,7 +35,7 @@ func (m *Machine) appKilledBy() time.Duration {
 	switch {
 	// Clients wait. The Pod does not have to end before the next one serves, and the forwarder's hook
 	// makes each deletion look like a forced one.
-	case m.settings.Forwards && o.retired && m.phase == Stopping:
+	case m.settings.Forwards && o.retired && m.phase == Stopping && !m.awaitsContainers():
 		return 0
 	case !hooked && grace > 0: // the hook has failed, or had no time
 		return m.now + lastMoment

@@ -3,10 +3,11 @@
 //
 // The comments cite the rules in docs/architecture.md by their numbers. machine.go has the phases
 // and the transitions, events.go records what happened, actors.go says what a release waits for,
-// and state.go says why a candidate is not active.
+// restart.go says when a restart replaces it, and state.go says why a candidate is not active.
 package candidate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -24,6 +25,7 @@ type Machine struct {
 	job        job
 	term       term
 	orders     orders
+	kept       Orders // as in the last KeepOrders
 	effects    []Effect
 
 	workloadObstacle Status        // why the workload cannot act; zero if it can
@@ -45,6 +47,7 @@ type Settings struct {
 	PreStop       bool          // the app has a preStop hook
 	Forwards      bool          // a forwarder passes connections to the app
 	SeesWorkload  bool          // Observed events report whether the workload has stopped
+	Restarts      bool          // the app stops only at StoppedActing, or after the effect Restart
 	FetchTokens   bool          // FetchToken gets the fencing tokens: the nodes do not count them (rule 18)
 }
 
@@ -89,6 +92,7 @@ const (
 	causeShutdown     cause = "shutdown"
 	causeStopped      cause = "the workload has stopped, or its stop budget has passed"
 	causeRunning      cause = "the workload still runs"
+	causeRestart      cause = "only a restart stops the app"
 	causeReleased     cause = "the nodes have answered, or a second has passed"
 )
 
@@ -124,6 +128,7 @@ var transitions = []transition{
 	{termPhases, causeWorkload, Stopping},
 	{[]Phase{Stopping}, causeStopped, Releasing},
 	{[]Phase{Stopping}, causeRunning, Closed}, // the lease expires by itself (rule 13)
+	{[]Phase{Stopping}, causeRestart, Closed}, // the same
 	{[]Phase{Releasing}, causeReleased, Standby},
 }
 
@@ -212,6 +217,7 @@ func (m *Machine) Step(now time.Duration, e Event) []Effect {
 	m.forgetFailures()
 	for m.decide() {
 	}
+	m.keepOrders()
 	return m.effects
 }
 
@@ -241,6 +247,9 @@ func (m *Machine) decide() bool {
 	case AwaitingToken, Active, Draining:
 		return m.decideHolding()
 	case Stopping:
+		if m.term.lost && m.Unstopped() { // the restart needs the whole stop budget
+			return m.become(Closed, causeRestart)
+		}
 		return m.now >= m.job.until && m.decideStopping()
 	case Releasing:
 		return m.now >= m.job.until && m.become(Standby, causeReleased)
@@ -355,6 +364,10 @@ func (m *Machine) enter(why cause) {
 	case Closed:
 		if why == causeRunning {
 			m.emit(Effect{Kind: LetExpire})
+		}
+		if why == causeRestart {
+			reason := cmp.Or(m.lossReason, "the app has not reported its stop within the stop budget")
+			m.emit(Effect{Kind: Restart, Reason: reason})
 		}
 	case Starting, Standby, Draining:
 	}

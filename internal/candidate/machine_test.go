@@ -57,6 +57,7 @@ type story struct {
 	answer  map[EffectKind]string
 	token   uint64
 	open    []answer
+	kept    Orders
 	shown   map[string]bool // transitions, by their text
 }
 
@@ -106,11 +107,15 @@ func (s *story) command(d *datadriven.TestData) {
 		fresh := newStory(s.t, Settings{
 			NativeSidecar: d.HasArg("native"), SeesWorkload: d.HasArg("app"), FetchTokens: d.HasArg("tokens"),
 			Grace: map[bool]time.Duration{true: time.Minute}[d.HasArg("grace")], PreStop: d.HasArg("hook"),
-			Forwards: d.HasArg("forwards"),
+			Forwards: d.HasArg("forwards"), Restarts: d.HasArg("restarts"),
 		})
 		fresh.shown = s.shown
 		*s = *fresh
 		s.tell(Event{Kind: Start})
+		s.run(time.Millisecond)
+	case "restart":
+		s.machine, s.open = New(s.machine.settings), nil
+		s.tell(Event{Kind: Start, Orders: s.kept})
 		s.run(time.Millisecond)
 	case "acquired":
 		s.token++
@@ -183,6 +188,8 @@ func (s *story) step(e Event) {
 		switch f.Kind {
 		case PhaseChanged:
 			s.shown[f.Reason] = true
+		case KeepOrders:
+			s.kept = f.Orders
 		case Fault:
 			s.t.Error(f.Reason)
 		default:
@@ -235,6 +242,10 @@ func describe(f Effect) string {
 		return "  event: lost: " + f.Reason
 	case Released:
 		return strings.TrimSuffix("  event: released; "+f.Reason, "; ")
+	case Restart:
+		return "  exit without a release: " + f.Reason
+	case KeepOrders:
+		return fmt.Sprintf("  keep the orders %+v", f.Orders)
 	case Ended:
 		return fmt.Sprintf("  the end took %v", f.Took)
 	default:

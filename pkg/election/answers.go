@@ -35,6 +35,9 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 	if left := c.machine.FinishFor(); left > 0 {
 		l.Finishing, l.FinishFor, l.HeldFor = true, left, remaining
 	}
+	if c.machine.Unstopped() {
+		l.RestartIn = remaining
+	}
 	if l.Role != c.shown.Role {
 		c.since = l.AsOf
 		c.changes[l.Role]++

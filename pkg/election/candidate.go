@@ -63,6 +63,8 @@ type Config struct {
 	Commands Commands
 	// Forwarder reports on a process that passes connections to the workload. It may be nil.
 	Forwarder Forwarder
+	// Restart is nil unless the exit of this process is what stops the workload.
+	Restart *Restart
 	// Tokens makes the fencing tokens. If it is nil, the nodes do.
 	Tokens TokenSource
 	// OnEvent is called for each event, in order. It must not block, and may be nil.
@@ -142,6 +144,7 @@ type Candidate struct {
 	leaveLock context.CancelFunc // ends lockCtx
 	watchdog  *time.Timer        // ends lockCtx if the loop hangs for a TTL
 	abandoned bool               // the Locker closed while the workload may run, so the lease must expire
+	restart   error              // why the process must exit; nil before
 	probeAt   time.Duration      // the loop sends no probe before this time
 
 	mu        sync.Mutex // lock it before the mutex of the Locker, never after it
@@ -213,6 +216,7 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout, Grace: cfg.GracePeriod, PreStop: cfg.PreStop,
 		TokenTimeout: c.opt.RenewInterval, Retry: c.tickInterval(), Forwards: cfg.Forwarder != nil,
 		NativeSidecar: cfg.NativeSidecar, SeesWorkload: cfg.Workload != nil, FetchTokens: cfg.Tokens != nil,
+		Restarts: cfg.Restart != nil,
 	})
 	c.SetPriority(cfg.Priority)
 	return c, nil
@@ -221,7 +225,8 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 // Run competes for the lock until ctx ends. Then it ends the current term, and returns nil when the
 // lease is released or left to expire. If too many nodes are ineligible for a quorum before any
 // quorum has answered, Run returns an error that wraps ErrUnfit. If the Locker closes before
-// ctx ends, the lease expires, and the error wraps redlock.ErrClosed. A candidate runs only once.
+// ctx ends, the lease expires, and the error wraps redlock.ErrClosed. With Config.Restart, the
+// error may wrap ErrRestart. A candidate runs only once.
 func (c *Candidate) Run(ctx context.Context) error {
 	if err := c.begin(); err != nil {
 		return err
@@ -235,7 +240,7 @@ func (c *Candidate) run(ctx context.Context) error {
 	defer c.tasks.Wait()
 	defer cancel()
 	_ = c.observe() // before Start, because a candidate whose workload cannot act must not contend
-	c.step(candidate.Event{Kind: candidate.Start})
+	c.step(c.startEvent())
 	var failure error
 	for {
 		if c.watchdog != nil {
@@ -249,7 +254,7 @@ func (c *Candidate) run(ctx context.Context) error {
 		}
 		wait, closed := c.untilNext()
 		if closed {
-			return failure
+			return cmp.Or(c.restart, failure)
 		}
 		select {
 		case <-ended:

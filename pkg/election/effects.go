@@ -56,6 +56,13 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 	case candidate.LetExpire:
 		c.leaveLock()
 		c.cfg.Log.Info("lease not released: the workload still runs, so the lease stays until it expires")
+	case candidate.Restart:
+		c.leaveLock()
+		c.restart = fmt.Errorf("%w: %s", ErrRestart, e.Reason)
+	case candidate.KeepOrders:
+		if keep := c.cfg.Restart.Keep; keep != nil {
+			keep(Orders(e.Orders))
+		}
 	case candidate.SetPriority:
 		c.contender.SetPriority(e.Priority)
 	default:

@@ -68,7 +68,10 @@ type Leadership struct {
 	// FinishFor is how much of the grace period is left, and HeldFor how much longer the candidate
 	// holds the lease if no renewal succeeds. Both are 0 unless Finishing.
 	FinishFor, HeldFor time.Duration
-	Quorum             Quorum
+	// RestartIn is how much longer the workload of a [Restart] may act if no renewal succeeds. It is 0
+	// for any other workload, and for one that has stopped.
+	RestartIn time.Duration
+	Quorum    Quorum
 	// Draining says that the workload will be stopped soon. The candidate keeps its lease without
 	// being active. A standby does not contend.
 	Draining bool
@@ -88,6 +91,7 @@ func (l Leadership) Active() bool { return l.Role == Active }
 // WithoutTimes returns l without the fields that change by time alone, to compare it with another one.
 func (l Leadership) WithoutTimes() Leadership {
 	l.AsOf, l.Since, l.ValidFor, l.FinishFor, l.HeldFor = time.Time{}, time.Time{}, 0, 0, 0
+	l.RestartIn = 0
 	return l
 }
 

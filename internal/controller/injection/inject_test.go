@@ -287,6 +287,9 @@ func TestOnLossRestart(t *testing.T) {
 			t.Errorf("args %q lack %q", c.Args, arg)
 		}
 	}
+	if env(c, "PODLEASE_RESTARTS_APP") != "true" || env(c, "PODLEASE_ORDERS_FILE") == "" {
+		t.Errorf("variables %v, want a restart after a planned end, and a file for the orders", c.Env)
+	}
 	s := settings()
 	s.RestartAllContainers = false
 	if r := injection.Inject(pod("on-loss", "restart"), request, s); r.Refusal == nil ||
@@ -297,7 +300,8 @@ func TestOnLossRestart(t *testing.T) {
 
 func TestOnLossExit(t *testing.T) {
 	c := sidecar(t, inject(t, pod("on-loss", "exit")).Pod)
-	if !hasArg(c, "--on-loss=exit") || c.RestartPolicyRules != nil || c.LivenessProbe == nil {
+	if !hasArg(c, "--on-loss=exit") || c.RestartPolicyRules != nil || c.LivenessProbe == nil ||
+		env(c, "PODLEASE_RESTARTS_APP") != "" {
 		t.Errorf("%+v", c)
 	}
 }

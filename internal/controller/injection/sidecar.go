@@ -28,7 +28,7 @@ func (i *injector) sidecar() corev1.Container {
 		ImagePullPolicy: i.pullPolicy(),
 		Command:         []string{program},
 		Args:            i.args(),
-		Env:             slices.Concat(i.env(), i.startEnv(), i.endEnv(), i.healthEnv()),
+		Env:             slices.Concat(i.env(), i.startEnv(), i.endEnv(), i.restartEnv(), i.healthEnv()),
 		Ports: []corev1.ContainerPort{{Name: podview.PortName, ContainerPort: i.Set.HTTPPort,
 			Protocol: corev1.ProtocolTCP}},
 		Resources:                i.resources(),
@@ -62,6 +62,19 @@ func restartRules() []corev1.ContainerRestartRule {
 			Values:   []int32{0, 2, 3},
 		},
 	}}
+}
+
+// restartEnv returns no flags, because an older sidecar would refuse them. The containers of a Pod
+// share /dev/shm, and it outlasts their restart. Unlike an emptyDir, it needs no option of kubectl
+// drain. With hostIPC it is the machine's, so the file has the Pod's UID in its name.
+func (i *injector) restartEnv() []corev1.EnvVar {
+	if i.Set.OnLoss != annotations.OnLossRestart {
+		return nil
+	}
+	return []corev1.EnvVar{
+		{Name: "PODLEASE_RESTARTS_APP", Value: annotations.True},
+		{Name: "PODLEASE_ORDERS_FILE", Value: "/dev/shm/podlease-orders-$(POD_UID)"},
+	}
 }
 
 func (i *injector) pullPolicy() corev1.PullPolicy {

@@ -74,6 +74,8 @@ type Config struct {
 	OnRetire          string
 
 	OnLoss        string
+	RestartsApp   bool
+	OrdersFile    string
 	OnIneligible  string
 	Priority      int
 	NativeSidecar bool
@@ -170,6 +172,14 @@ func (c *Config) addWorkloadFlags(f *settings.Flags) {
 	c.Run.AddFlags(f)
 	f.Enum(&c.OnLoss, OnLossNone, []string{OnLossNone, OnLossExit}, settings.Flag{
 		Name: "on-loss", Usage: "when the sidecar loses the lease: do nothing, or exit with code 42",
+	})
+	f.Bool(&c.RestartsApp, false, settings.Flag{
+		Name: "restarts-app", Usage: "exit code 42 restarts the app: as --on-loss=exit, and also exit after " +
+			"a planned end of the term, unless the app reports its stop within the stop budget",
+	})
+	f.String(&c.OrdersFile, "", settings.Flag{
+		Name: "orders-file", Allowed: "a file's path",
+		Usage: "with --restarts-app: where a pause or a step-down is kept during the restart",
 	})
 	f.Enum(&c.OnIneligible, annotations.OnIneligibleExit,
 		[]string{annotations.OnIneligibleExit, annotations.OnIneligibleWait}, settings.Flag{
@@ -308,7 +318,12 @@ func readableDir(path string) bool {
 }
 
 func (c *Config) checkWorkload(f *settings.Flags) error {
+	if c.RestartsApp {
+		c.OnLoss = OnLossExit
+	}
 	switch {
+	case c.OrdersFile != "" && !c.RestartsApp:
+		return f.Reject("orders-file", c.OrdersFile, "--restarts-app as well")
 	case c.RequireCommand && c.AppHealth != "":
 		return f.Reject("require-command", "true",
 			"only one of --require-command and --app-health, because under podlease exec a standby's app does not run")

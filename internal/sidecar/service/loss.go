@@ -98,8 +98,9 @@ func (d *lossDetector) observe(
 	for {
 		at := d.now()
 		l := leadership()
+		left := max(l.ValidFor, l.RestartIn) // an app that only a restart stops also acts after a planned end
 		select {
-		case observations <- observation{active: l.Active(), at: at, until: d.now() + l.ValidFor}:
+		case observations <- observation{active: left > 0, at: at, until: d.now() + left}:
 		case <-ctx.Done():
 			return
 		}

@@ -16,6 +16,8 @@ type fakeTerm struct {
 	start time.Time
 	until time.Duration
 	hang  chan struct{} // if not nil, calls of leadership wait until it is closed
+	// restarts says that the term has had a planned end, and that only a restart stops the app.
+	restarts bool
 }
 
 func (l *fakeTerm) now() time.Duration { return time.Since(l.start) }
@@ -28,13 +30,16 @@ func (l *fakeTerm) set(f func()) {
 
 func (l *fakeTerm) leadership() election.Leadership {
 	l.mu.Lock()
-	left, hang := l.until-l.now(), l.hang
+	left, hang, restarts := l.until-l.now(), l.hang, l.restarts
 	l.mu.Unlock()
 	if hang != nil {
 		<-hang
 	}
 	if left <= 0 {
 		return election.Leadership{Role: election.Standby}
+	}
+	if restarts {
+		return election.Leadership{Role: election.Standby, RestartIn: left}
 	}
 	return election.Leadership{Role: election.Active, ValidFor: left}
 }
@@ -137,4 +142,14 @@ func TestNextObservation(t *testing.T) {
 			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
 		}
 	}
+}
+
+func TestALossIsReportedIfTheLoopHangsBeforeARestart(t *testing.T) {
+	detect(t, func(g *lossDetector, l *fakeTerm) {
+		l.set(func() { l.restarts = true })
+		time.Sleep(10*time.Second + 2*g.grace)
+		if !lost(g) {
+			t.Fatal("the lease of an app that still acts has ended, and that was not reported")
+		}
+	})
 }

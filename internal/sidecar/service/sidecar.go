@@ -4,6 +4,7 @@ package service
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -111,6 +112,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		GracePeriod: s.opt.GracePeriod, PreStop: s.opt.PreStop,
 		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.metrics.ObserveDemotion,
 		Commands: &s.command, Log: s.log, WaitForEligible: s.opt.OnIneligible == annotations.OnIneligibleWait,
+		Restart: newRestart(s.opt, s.log),
 	}
 	switch {
 	case s.opt.RequireCommand:
@@ -163,12 +165,15 @@ func (s *sidecar) run(ctx context.Context) error {
 	var err error
 	select {
 	case err = <-ended:
+		if errors.Is(err, election.ErrRestart) {
+			return s.endLost(ctx, fmt.Errorf("%w: %w", errRestart, err))
+		}
 	case err = <-failed:
 		// Without the endpoints, the workload cannot learn that the lease was lost. It still runs, so
 		// the lease is not released and expires by itself (rule 13).
 		return err
 	case message := <-s.lost():
-		return s.endLost(ctx, message)
+		return s.endLost(ctx, fmt.Errorf("%w: %s", ErrLost, message))
 	}
 	if s.forwarder != nil && err == nil {
 		s.forwarder.Linger(s.opt.ForwardLinger, s.expectsHolder)
@@ -190,7 +195,7 @@ func (s *sidecar) lost() <-chan string {
 
 // endLost waits for no other part of the sidecar, because one may hang, and Kubernetes stops the
 // workload only after this process has exited. It only waits a moment for the role label.
-func (s *sidecar) endLost(ctx context.Context, message string) error {
+func (s *sidecar) endLost(ctx context.Context, why error) error {
 	if publisher := s.kubernetes.electionPublisher(); publisher != nil {
 		ctx, cancel := context.WithTimeout(ctx, s.detector.grace)
 		defer cancel()
@@ -198,7 +203,7 @@ func (s *sidecar) endLost(ctx context.Context, message string) error {
 			s.log.V(1).Info("role label not updated before the end", "reason", err.Error())
 		}
 	}
-	return fmt.Errorf("%w: %s", ErrLost, message)
+	return why
 }
 
 // startHelpers starts all parts that run beside the candidate until ctx ends.

@@ -1,0 +1,38 @@
+package candidate
+
+import "time"
+
+// With Settings.Restarts, the app does not follow its role. It stops only when it says so, or when
+// the candidate's process exits: Kubernetes then restarts all containers within the stop budget.
+// The candidate exits without a release, and its lease lasts at least that long (rule 13).
+
+// Orders are the orders that survive the restart of a candidate.
+type Orders struct {
+	Paused bool          // by Pause; the source of a Suspend repeats it
+	Rest   time.Duration // of a step-down, if that rest has not begun
+}
+
+// Unstopped reports whether the app may act until the candidate restarts it. After Shutdown, the
+// flags of the sidecar say when the app has stopped.
+func (m *Machine) Unstopped() bool {
+	acted := (m.inTerm() || m.phase == Stopping) && m.term.tokenKnown
+	return m.settings.Restarts && acted && !m.term.reportedStopped && !m.orders.shutdown
+}
+
+// stepsDownOnDelete reports whether the Pod is being deleted with on-delete: step-down. Such a Pod
+// has no grace period: its app gets the stop budget, and nothing else.
+func (m *Machine) stepsDownOnDelete() bool { return m.orders.retired && m.settings.Grace == 0 }
+
+// awaitsContainers reports whether only the end of the Pod's containers can stop the app, because
+// Kubernetes restarts no container of a deleted Pod.
+func (m *Machine) awaitsContainers() bool {
+	return m.settings.Restarts && (m.orders.retired || m.orders.draining) && !m.stepsDownOnDelete()
+}
+
+// keepOrders emits each change of the orders that survive a restart.
+func (m *Machine) keepOrders() {
+	if o := (Orders{m.orders.paused, m.orders.rest}); m.settings.Restarts && o != m.kept {
+		m.kept = o
+		m.emit(Effect{Kind: KeepOrders, Orders: o})
+	}
+}
