@@ -19,15 +19,16 @@ const codeOfSIGINT = exit.Signalled + int(syscall.SIGINT)
 // A stopped guard extends no deadline, so the keeper ends a job that stays stopped for too long.
 type job struct {
 	terminal  terminal
-	signals   chan os.Signal // the signals that would stop the guard
-	stoppable bool           // false if the caller ignores SIGTSTP, as a shell does inside $(…)
+	signals   chan os.Signal   // the signals that would stop the guard
+	stoppable bool             // false if the caller ignores SIGTSTP, as a shell does inside $(…)
+	unsent    []syscall.Signal // from other processes; they wait until the keeper reports the start
 
 	guardInterrupted   chan os.Signal // keeps the guard's first SIGINT
 	commandInterrupted bool           // SIGINT has killed the command while it had the terminal
 }
 
 func newJob() *job {
-	j := &job{terminal: openTerminal(), signals: make(chan os.Signal, 1), stoppable: !ignored(syscall.SIGTSTP)}
+	j := &job{terminal: openTerminal(), signals: make(chan os.Signal, 16), stoppable: !ignored(syscall.SIGTSTP)}
 	signal.Notify(j.signals, syscall.SIGTTIN, syscall.SIGTTOU)
 	if j.stoppable {
 		signal.Notify(j.signals, syscall.SIGTSTP)
@@ -65,7 +66,11 @@ func (j *job) commandHasTerminal(t *tree) bool {
 // guardSignalled handles a signal that would stop the guard. t is nil while no command runs.
 func (j *job) guardSignalled(t *tree, received os.Signal) {
 	sig, _ := received.(syscall.Signal)
-	switch {
+	switch fromTerminal := j.fromTerminal(sig); {
+	case !fromTerminal && t != nil:
+		j.unsent = append(j.unsent, sig)
+		j.passOn(t)
+	case !fromTerminal && (asksForTerminal(sig) || !j.terminal.exists()): // meant for a command that does not run
 	case asksForTerminal(sig) && j.commandHasTerminal(t):
 		t.wantsTerminal = false
 		j.terminal.giveTo(syscall.Getpgrp())
@@ -80,10 +85,29 @@ func (j *job) guardSignalled(t *tree, received os.Signal) {
 	}
 }
 
+// passOn signals only the command's own process, even with Signals.ToGroup. Its children, such as
+// the workers of gunicorn, would stop, and nothing would continue them.
+func (j *job) passOn(t *tree) {
+	if t.group() == 0 {
+		return
+	}
+	for _, sig := range j.unsent {
+		if !t.status.Exited {
+			_ = syscall.Kill(t.group(), sig)
+		}
+	}
+	j.unsent = nil
+}
+
 // commandStopped handles a signal that has stopped the command's own process. If the terminal has
-// sent it, the rest of the job must stop too, or the shell never shows its prompt.
+// sent it, the rest of the job must stop too, or the shell never shows its prompt. After the
+// signal of another process, the guard stops too, so that no stopped command keeps the lease. Where
+// the command alone would not have stopped, as in a container, both continue at once: see raise.
 func (j *job) commandStopped(t *tree, sig syscall.Signal) {
 	switch {
+	case !j.terminal.exists() && sig != syscall.SIGSTOP:
+		j.stop(os.Getpid(), sig)
+		j.resume(t)
 	case asksForTerminal(sig):
 		t.wantsTerminal = true
 		if !j.guardHasTerminal() && !j.commandHasTerminal(t) {
@@ -95,12 +119,16 @@ func (j *job) commandStopped(t *tree, sig syscall.Signal) {
 	case j.commandHasTerminal(t):
 		j.suspend(t, ownGroup, syscall.SIGTSTP)
 		j.resume(t)
+	case sig == syscall.SIGTSTP:
+		j.suspend(t, os.Getpid(), sig)
+		j.resume(t)
 	}
 }
 
 // check lets a command try again that waits for the terminal. The keeper cannot report that if only
 // a child of the command has stopped, for example under timeout(1).
 func (j *job) check(t *tree) {
+	j.passOn(t)
 	childStopped := func(pid int) bool {
 		return pid != t.group() && groupOf(pid) == t.group() && strings.HasPrefix(statusField(pid, "State"), "T")
 	}
@@ -121,9 +149,12 @@ func (j *job) stop(target int, sig syscall.Signal) {
 	if j.stoppable {
 		raise(target, sig)
 	}
-	select {
-	case <-j.signals: // from before the stop
-	default:
+	for {
+		select {
+		case <-j.signals: // from before the stop
+		default:
+			return
+		}
 	}
 }
 
@@ -137,6 +168,7 @@ func (j *job) resume(t *tree) {
 
 // commandGone takes the terminal back if a group of the command had it.
 func (j *job) commandGone(t *tree) {
+	j.unsent = nil
 	j.commandInterrupted = j.commandHasTerminal(t) && t.status.Signalled && int(t.status.Code) == codeOfSIGINT
 	if group := j.terminal.foreground(); t.wantsTerminal && group > 0 && !groupExists(group) {
 		j.terminal.giveTo(syscall.Getpgrp())

@@ -35,6 +35,8 @@ func (t terminal) foreground() int {
 	return int(group)
 }
 
+func (t terminal) exists() bool { return t.foreground() >= 0 }
+
 func (t terminal) giveTo(group int) {
 	whileBlocked(syscall.SIGTTOU, func() { _ = unix.IoctlSetPointerInt(int(t), unix.TIOCSPGRP, group) })
 }
