@@ -109,3 +109,15 @@ except OSError:
     pass
 os.setpgid(0, 0)
 os.execvp(sys.argv[1], sys.argv[1:])`}
+
+var _ = DescribeTable("podlease exec names --signal-to=process", func(ctx SpecContext, name, flag string, want bool) {
+	launcher := newLockDir().file(name)
+	Expect(os.Symlink("/bin/sh", launcher)).To(Succeed())
+	code, _, stderr := run(ctx, append(contend("me", nodes(1)), flag, "--log-level=info"), launcher, "-c", "true")
+	Expect(code).To(BeZero(), stderr)
+	Expect(strings.Contains(stderr, "add --signal-to=process")).To(Equal(want), stderr)
+},
+	Entry("for npm", SpecTimeout(behaviour.Timeout), "npm", "--signal-to=auto", true),
+	Entry("but not after the user's choice", SpecTimeout(behaviour.Timeout), "npm", "--signal-to=group", false),
+	Entry("and not for a shell", SpecTimeout(behaviour.Timeout), "sh", "--signal-to=auto", false),
+)

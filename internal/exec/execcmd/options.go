@@ -29,6 +29,9 @@ podlease exec forwards its signals to CMD. CMD must stay in the foreground: when
 podlease exec stops its other processes. For the probes of a container, see podlease exec probe
 --help.
 
+If CMD is a launcher that passes signals on, such as npm start, add --signal-to=process.
+Otherwise its app gets SIGTERM twice, and may skip its clean-up.
+
 Exit codes:
   the code of CMD, or 128+n if signal n killed it
     1  another error
@@ -103,7 +106,7 @@ func (o *Options) AddFlags(f *settings.Flags) {
 	})
 	f.Enum(&o.signalTo, toAuto, []string{toAuto, toProcess, toGroup}, settings.Flag{
 		Name: "signal-to", Usage: "who gets a signal: the command's first process, or its process group; " +
-			"auto means process with --sidecar, and otherwise group",
+			"auto means process with --sidecar, and otherwise group; use process for a launcher such as npm",
 	})
 	o.logging.AddFlags(f)
 }

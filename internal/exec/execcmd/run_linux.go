@@ -38,7 +38,11 @@ func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 		defer stderr.Flush()
 		return exit.Report(err, "podlease", stderr)
 	}
-	group := o.signalTo == toGroup || o.signalTo == toAuto && o.Sidecar == ""
+	if o.signalsTwice() {
+		log.Info("warning", "about", o.command[0]+" passes signals on, so the app gets each one twice, "+
+			"and a second SIGTERM may cut its clean-up short: add --signal-to=process")
+	}
+	group := o.signalsGroup()
 	command, err := keeper.NewCommand(o.command, p.Env, keeper.Signals{Stop: o.stopSignal, ToGroup: group}, log)
 	if err != nil {
 		return exit.Code(report(err))
