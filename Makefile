@@ -73,7 +73,7 @@ test-unit: $(GOTESTSUM) ## Run the unit tests and the tests in virtual time
 
 .PHONY: test-integration
 test-integration: $(GOTESTSUM) ## Run the tests on real Redis
-	@hack/packages redis-server:redis-server gcc:gcc
+	@hack/packages redis-server:redis-server gcc:gcc python3:python3
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test integration
 
 .PHONY: test-interop
