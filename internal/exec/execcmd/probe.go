@@ -120,7 +120,7 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 // Run probes the command that runs under podlease exec in this Pod, if there is one.
 func (o *ProbeOptions) Run(ctx context.Context, p Process) error {
 	if o.roleFrom != "" {
-		return o.run(ctx, p, func() (bool, time.Duration, error) { return o.activeFor(ctx) })
+		return o.runBesideSidecar(ctx, p)
 	}
 	return o.run(ctx, p, runningFor)
 }
@@ -146,7 +146,7 @@ func (o *ProbeOptions) run(ctx context.Context, p Process, running func() (bool,
 		if runs, _, unknown := running(); !runs && unknown == nil { // the term has ended meanwhile
 			return nil
 		}
-		if since < o.startLimit && !o.passed(ctx, probe.Readiness) {
+		if o.stillStarts(ctx, since) {
 			return nil
 		}
 	}
@@ -156,7 +156,7 @@ func (o *ProbeOptions) run(ctx context.Context, p Process, running func() (bool,
 // checkCommand begins with the startup probe until that has passed in this term. The kubelet does
 // not run it again after it has passed on the standby.
 func (o *ProbeOptions) checkCommand(ctx context.Context, p Process, start time.Time) error {
-	if o.startup != "" && !o.passed(ctx, probe.Startup) {
+	if o.startup != "" && o.askPassed(ctx, probe.Startup) != nil {
 		startup := ProbeOptions{command: strings.Split(o.startup, probe.WordSeparator), timeout: o.startupTimeout}
 		err := startup.check(ctx, p)
 		if o.report(ctx, probe.Startup, err == nil, time.Since(start)); err != nil {

@@ -5,6 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +26,12 @@ type running func() (bool, time.Duration, error)
 // probed runs podlease exec probe.
 func probed(t *testing.T, running running, args ...string) (code int, output string) {
 	t.Helper()
+	return probedWithin(t, time.Minute, running, args...) // a busy machine must not lose a request
+}
+
+// probedWithin is like probed, but with a limit for each request to the sidecar.
+func probedWithin(t *testing.T, limit time.Duration, running running, args ...string) (code int, output string) {
+	t.Helper()
 	var out, errOut strings.Builder
 	var opt ProbeOptions
 	flags := settings.NewFlags("probe")
@@ -31,7 +41,7 @@ func probed(t *testing.T, running running, args ...string) (code int, output str
 	if err == nil {
 		err = opt.Complete(flags, *arguments)
 	}
-	opt.sidecarTimeout = time.Minute // a busy machine must not lose a request
+	opt.sidecarTimeout = limit
 	switch p := (Process{Stdout: &out, Stderr: &errOut}); {
 	case err != nil:
 	case running == nil:
@@ -179,6 +189,60 @@ func TestProbeOfAnotherContainerFollowsTheSidecar(t *testing.T) {
 		if code != tc.code || reports() != tc.report {
 			t.Errorf("%s: exit code %d and reports %q, want %d and %q", name, code, reports(), tc.code, tc.report)
 		}
+	}
+}
+
+// slowSidecar answers no request until the check has created the file.
+func slowSidecar(t *testing.T, active bool) (address, file string) {
+	t.Helper()
+	behind, _ := fakeSidecar(t, active)
+	file = filepath.Join(t.TempDir(), "checked")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := os.Stat(file); err != nil {
+			<-r.Context().Done()
+			return
+		}
+		target, _ := url.Parse(behind)
+		httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL, file
+}
+
+func TestASlowSidecarDoesNotChangeTheResultOfAProbe(t *testing.T) {
+	const fails = `touch "$0"; exit 7`
+	for name, tc := range map[string]struct {
+		active      bool
+		flag, check string
+		code        int
+	}{
+		"the active Pod fails":     {true, "--grace=0s", fails, 7},
+		"the active Pod passes":    {true, "--grace=0s", "true", 0},
+		"a standby fails":          {false, "--grace=0s", fails, 0},
+		"the command still starts": {true, "--grace=61s", fails, 0},
+	} {
+		sidecar, file := slowSidecar(t, tc.active)
+		if code, output := probedWithin(t, 20*time.Millisecond, nil, "--timeout=10m", "--role-from="+sidecar, tc.flag,
+			"--", "/bin/sh", "-c", tc.check, file); code != tc.code {
+			t.Errorf("%s: exit code %d, want %d: %s", name, code, tc.code, output)
+		}
+	}
+}
+
+func TestOnlyASidecarThatIsGoneExcusesAFailureWithoutAReply(t *testing.T) {
+	frozen, _ := slowSidecar(t, true)
+	const limit = 20 * time.Millisecond
+	if code, _ := probedWithin(t, limit, nil, "--timeout=100ms", "--role-from="+frozen, "--", "/bin/false"); code != 1 {
+		t.Errorf("exit code %d beside a frozen sidecar, want 1", code)
+	}
+	if code, _ := probedWithin(t, limit, commandRunsFor(time.Second), "--start-limit=1m", "--report-to="+frozen,
+		"--", "/bin/false"); code != 1 {
+		t.Errorf("exit code %d within the start limit beside a frozen sidecar, want 1", code)
+	}
+	gone := httptest.NewServer(nil)
+	gone.Close()
+	if code, output := probed(t, nil, "--role-from="+gone.URL, "--", "/bin/false"); code != 0 {
+		t.Errorf("exit code %d without a sidecar, want 0: %s", code, output)
 	}
 }
 

@@ -2,9 +2,12 @@ package execcmd
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/probe"
@@ -19,18 +22,53 @@ func sidecarAt(address string) sidecarclient.Client {
 	return sidecarclient.Client{URL: strings.TrimSuffix(address, "/"), HTTP: sidecarclient.Direct()}
 }
 
+// errNoReply means that the sidecar runs, or may run, but has not said what a probe needs to know.
+var errNoReply = errors.New("no reply from the sidecar")
+
 // activeFor reports whether the command runs in another container, and for how long. No command runs
-// for long without its sidecar.
-func (o *ProbeOptions) activeFor(ctx context.Context) (bool, time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, o.sidecarTimeout)
+// for long without its sidecar. A sidecar that is only slow may be active: that is errNoReply.
+func (o *ProbeOptions) activeFor(ctx context.Context, within time.Duration) (bool, time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	l, err := sidecarAt(o.roleFrom).Leadership(ctx)
+	if err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+		return false, 0, fmt.Errorf("%w: %w", errNoReply, err)
+	}
 	return err == nil && l.Active, l.AsOf.Sub(l.Since.Time), nil
 }
 
-// passed reports whether a probe of the container is known to have passed in this term.
-func (o *ProbeOptions) passed(ctx context.Context, kind probe.Kind) bool {
-	return o.post(ctx, "/v1/command/started", url.Values{"kind": {string(kind)}}) == nil
+// runBesideSidecar probes a container that does not run the command. If the sidecar is slow, the
+// check comes first. Its failure then counts, unless the sidecar excuses it in the time that is left.
+func (o *ProbeOptions) runBesideSidecar(ctx context.Context, p Process) error {
+	end := time.Now().Add(o.timeout + 3*o.sidecarTimeout)
+	err := o.run(ctx, p, func() (bool, time.Duration, error) { return o.activeFor(ctx, o.sidecarTimeout) })
+	if !errors.Is(err, errNoReply) {
+		return err
+	}
+	if err = o.check(ctx, p); err == nil {
+		return nil
+	}
+	runs, since, unknown := o.activeFor(ctx, time.Until(end))
+	if unknown == nil && (!runs || since < o.grace || o.stillStarts(ctx, since)) {
+		return nil
+	}
+	return err
+}
+
+// stillStarts reports whether --start-limit excuses a failure. A sidecar that is only slow may know
+// of an earlier success, so it excuses nothing.
+func (o *ProbeOptions) stillStarts(ctx context.Context, since time.Duration) bool {
+	if since >= o.startLimit {
+		return false
+	}
+	err := o.askPassed(ctx, probe.Readiness)
+	_, denied := errors.AsType[*sidecarclient.StatusError](err)
+	return denied || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// askPassed returns nil if a probe of the container is known to have passed in this term.
+func (o *ProbeOptions) askPassed(ctx context.Context, kind probe.Kind) error {
+	return o.post(ctx, "/v1/command/started", url.Values{"kind": {string(kind)}})
 }
 
 // report sends the result of a check to the sidecar, because the Pod's status does not show whether
