@@ -72,7 +72,7 @@ func writeOrders(path string, o election.Orders) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(file.Name()) //nolint:errcheck // the file is gone after the rename
+	defer os.Remove(file.Name()) // the file is gone after the rename
 	if err := errors.Join(json.NewEncoder(file).Encode(ordersFile(o)), file.Close()); err != nil {
 		return err
 	}
