@@ -68,6 +68,7 @@ linters:
             - "**/internal/base/plaintext/*.go"
             - "**/internal/pod/probe/*.go"
             - "**/internal/pod/sidecarclient/*.go"
+            - "**/internal/lease/permits/*.go"
             - "**/internal/lease/term/*.go"
             - "**/internal/lease/timing/*.go"
             - "!$test"
@@ -230,6 +231,7 @@ linters:
           files: ["**/internal/sidecar/statusapi/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/lease/permits$
             - github.com/podlease/podlease/internal/base/connlimit$
             - github.com/podlease/podlease/internal/forwarder/protocol$
             - github.com/podlease/podlease/internal/pod/probe$
@@ -260,6 +262,8 @@ linters:
             - "!$test"
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/base/boottime$
+            - github.com/podlease/podlease/internal/lease/permits$
             - github.com/podlease/podlease/internal/lease/timing$
             - github.com/podlease/podlease/internal/pod/annotations$
             - github.com/podlease/podlease/internal/pod/probe$
@@ -273,6 +277,7 @@ linters:
           files: ["**/internal/sidecar/forwarding/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/lease/permits$
             - github.com/podlease/podlease/internal/lease/term$
             - github.com/podlease/podlease/internal/base/boottime$
             - github.com/podlease/podlease/internal/forwarder/protocol$
@@ -324,11 +329,17 @@ linters:
             - github.com/podlease/podlease/internal/sidecar/statusapi$
             - github.com/podlease/podlease/internal/pod/sidecarclient$
             - github.com/go-logr/logr
+        stopping:
+          list-mode: strict
+          files: ["**/internal/exec/stopping/*.go", "!$test"]
+          allow: [$gostd, github.com/podlease/podlease/internal/lease/term$]
         guard:
           list-mode: strict
           files: ["**/internal/exec/guard/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/exec/stopping$
+            - github.com/podlease/podlease/internal/lease/permits$
             - github.com/podlease/podlease/internal/lease/term$
             - github.com/podlease/podlease/internal/cmdline/exit$
             - github.com/podlease/podlease/internal/pod/sidecarclient$
@@ -344,6 +355,7 @@ linters:
             - github.com/podlease/podlease/internal/base/signals$
             - github.com/podlease/podlease/internal/base/boottime$
             - github.com/podlease/podlease/internal/exec/guard$
+            - github.com/podlease/podlease/internal/exec/stopping$
             - github.com/podlease/podlease/internal/cmdline/exit$
             - github.com/go-logr/logr
             - golang.org/x/sys

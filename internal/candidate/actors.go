@@ -41,6 +41,17 @@ func (m *Machine) untilItEnds(a Actor) time.Duration {
 // planEnd begins the grace period.
 func (m *Machine) planEnd() { m.term.finishBy = m.now + m.settings.Grace }
 
+// Grace returns the grace period.
+func (m *Machine) Grace() time.Duration { return m.settings.Grace }
+
+// setGrace also lengthens a grace period that has begun. The kubelet enforces a shorter one.
+func (m *Machine) setGrace(grace time.Duration) {
+	if m.now < m.term.finishBy {
+		m.term.finishBy += max(grace-m.settings.Grace, 0)
+	}
+	m.settings.Grace = grace
+}
+
 // FinishFor returns how much longer a command or a forwarder may finish its work after a planned
 // end, provided that the lease lasts. It returns 0 if neither may.
 func (m *Machine) FinishFor() time.Duration {
@@ -57,14 +68,13 @@ func (m *Machine) finishes(a Actor) bool {
 
 func (m *Machine) budgetEnd() time.Duration { return m.term.budgetFrom + m.settings.StopBudget }
 
+// commandGoneBy also waits after a loss: the keys may still keep others from the lease, and the
+// keeper of a frozen podlease exec knows only its permit.
 func (m *Machine) commandGoneBy() time.Duration {
-	switch {
-	case !m.acts[Command], m.term.reportedStopped:
+	if m.term.reportedStopped {
 		return 0
-	case m.term.lost: // the keeper of a frozen podlease exec may know only the lease's deadline
-		return m.term.lostAt + m.settings.StopBudget
 	}
-	return never
+	return m.untilItEnds(Command)
 }
 
 // appGoneBy returns when the app counts as stopped. In general that takes the whole stop budget,

@@ -142,7 +142,7 @@ func (m *Machine) onLost(reason string) {
 	if m.inTerm() || m.FinishFor() > 0 || m.acts[Work] || m.Unstopped() {
 		kind = Lost
 	}
-	m.lossReason, m.term.lost, m.term.lostAt = reason, true, m.now
+	m.lossReason, m.term.lost = reason, true
 	m.emit(Effect{Kind: kind, Token: m.term.fencingToken, Reason: reason})
 	if m.inTerm() {
 		m.become(Stopping, causeLost)
@@ -221,7 +221,7 @@ func (m *Machine) recordOrder(e Event) {
 		m.orders.priority = e.Priority
 		m.applyPriority()
 	case SetGrace:
-		m.settings.Grace = e.Grace
+		m.setGrace(e.Grace)
 	default: // Tick
 	}
 }

@@ -154,7 +154,6 @@ type term struct {
 	tokenKnown      bool
 	tokenBy         time.Duration // without a fencing token at this time, the term ends
 	lost            bool
-	lostAt          time.Duration // only if lost
 	endedAt         time.Duration // when the candidate stopped being active
 	finishBy        time.Duration // the end of the grace period; 0 unless the end was planned
 	budgetFrom      time.Duration // when the stop budget begins: at endedAt, or when a command may finish no longer
@@ -227,7 +226,7 @@ func (m *Machine) Wake() time.Duration {
 	at := never
 	for _, t := range [...]time.Duration{
 		m.job.until, m.retryAt, m.orders.restUntil, m.activeAt + minRun,
-		m.budgetEnd(), m.commandGoneBy(), m.term.finishBy, m.orders.shutdownBy, m.orders.appKilledBy,
+		m.budgetEnd(), m.term.finishBy, m.orders.shutdownBy, m.orders.appKilledBy,
 	} {
 		if t > m.now {
 			at = min(at, t)

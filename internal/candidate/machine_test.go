@@ -124,6 +124,8 @@ func (s *story) command(d *datadriven.TestData) {
 		s.tell(Event{Kind: StepDown, Rest: s.duration(d)})
 	case "abdicate":
 		s.tell(Event{Kind: Abdicate, Rest: s.duration(d)})
+	case "grace":
+		s.tell(Event{Kind: SetGrace, Grace: s.duration(d)})
 	case "priority":
 		p, _ := strconv.Atoi(d.CmdArgs[0].Key)
 		s.tell(Event{Kind: Prioritize, Priority: p})

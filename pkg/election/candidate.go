@@ -101,8 +101,8 @@ type Workload interface {
 // Commands are the commands that run under podlease exec while the candidate is active. The methods
 // must return at once, and must not call the candidate.
 type Commands interface {
-	// Live reports whether a process of a command is known to live. Until it is gone, a hand-over
-	// renews the lease, even beyond the stop budget.
+	// Live reports whether a process of a command may live. Until it is gone, the candidate does not
+	// release its lease, and a hand-over renews it, even beyond the stop budget.
 	Live() bool
 	// Frozen reports whether no command can start, because podlease exec does not answer. The
 	// candidate then leaves the lease to others.

@@ -90,9 +90,17 @@ func (c *Candidate) SetPriority(p int) {
 }
 
 // SetGracePeriod replaces Config.GracePeriod, for example by that of the Pod's deletion. A command
-// or forwarder that already finishes keeps its time.
+// or forwarder that already finishes gets more time from a longer period, and keeps its
+// time otherwise.
 func (c *Candidate) SetGracePeriod(d time.Duration) {
 	c.step(candidate.Event{Kind: candidate.SetGrace, Grace: d})
+}
+
+// GracePeriod returns Config.GracePeriod, or what SetGracePeriod has replaced it with.
+func (c *Candidate) GracePeriod() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.machine.Grace()
 }
 
 // SetYielding sets whether the candidate contends after all candidates that do not yield, whatever

@@ -136,12 +136,12 @@ var _ = Describe("A command ends before its successor starts", func() {
 		p.old.expectExitCode(ctx, 137)
 	}, SpecTimeout(behaviour.Timeout))
 
-	It("when both guards get no CPU for longer than the lease in a step-down", func(ctx SpecContext) {
+	It("when both guards get no CPU for longer than the stop budget in a step-down", func(ctx SpecContext) {
 		p := startTwoPods(ctx)
 		Expect(p.old.Freeze()).To(Succeed())
 		Expect(syscall.Kill(p.old.keeper(), syscall.SIGSTOP)).To(Succeed())
 		stepDown(ctx, p.first)
-		Consistently(p.next.readLog).WithContext(ctx).WithTimeout(stopBudget + ttl).Should(BeEmpty())
+		Consistently(p.next.readLog).WithContext(ctx).WithTimeout(2 * stopBudget).Should(BeEmpty())
 		Expect(p.old.Thaw()).To(Succeed())
 		p.expectHandOver(ctx)
 	}, SpecTimeout(behaviour.Timeout))

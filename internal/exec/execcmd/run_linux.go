@@ -20,10 +20,19 @@ import (
 // Opener returns the leadership that the command needs. The caller must call end.
 type Opener func(log logr.Logger) (leadership guard.Leadership, end func(), err error)
 
+// podVariable is set by the kubelet in every container.
+const podVariable = "KUBERNETES_SERVICE_HOST"
+
+func leadsContainer() bool { return os.Getpid() == 1 }
+
 // Follow runs the command while the sidecar is active.
 func (o *Options) Follow(ctx context.Context, p Process) error {
 	return o.Run(ctx, p, func(log logr.Logger) (guard.Leadership, func(), error) {
-		return guard.NewSidecar(o.Sidecar, o.Control, boottime.Now, log), func() {}, nil
+		sidecar := guard.NewSidecar(o.Sidecar, o.Control, boottime.Now, log)
+		if leadsContainer() {
+			return sidecar, sidecar.LeadContainer(), nil
+		}
+		return sidecar, func() {}, nil
 	})
 }
 
@@ -68,8 +77,11 @@ func (o *Options) runGuard(ctx context.Context, command guard.Command, open Open
 	}
 	defer end()
 	code, err := guard.Run(ctx, guard.Config{
-		Leadership: leadership, Command: command, Signals: signals, StopSignal: o.stopSignal, Init: os.Getpid() == 1,
-		Wait: o.wait, ExitOnLoss: o.onLoss == onLossExit, Clock: boottime.Now, Alarm: alarm, Log: log,
+		Settings: guard.Settings{
+			StopSignal: o.stopSignal, Init: leadsContainer(), InPod: os.Getenv(podVariable) != "",
+			Wait: o.wait, ExitOnLoss: o.onLoss == onLossExit, Log: log,
+		},
+		Leadership: leadership, Command: command, Signals: signals, Clock: boottime.Now, Alarm: alarm,
 	})
 	if err != nil {
 		return err

@@ -1,6 +1,9 @@
 // Package guard runs a command only while a candidate is active: one in this process, or a sidecar.
-// The guard asks the candidate at short intervals whether it is active. Each reply is valid for a
-// limited time, which starts when the guard sends the request. Without a new reply, the guard stops
-// the command. All of the command's processes are dead before another candidate can acquire the
-// lease.
+// The guard asks the candidate at short intervals for a permit. Each permit is valid for a limited
+// time, which starts when the guard sends the request. Without a new one, the command stops. All of
+// its processes are dead before another candidate can acquire the lease (rule 26 of
+// docs/architecture.md).
+//
+// A Machine makes the decisions: machine.go has its phases, wait.go and running.go the two long
+// ones. Run passes events to it, and carries out its effects.
 package guard

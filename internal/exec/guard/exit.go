@@ -23,6 +23,15 @@ type exitRequests struct {
 	byKubelet syscall.Signal
 }
 
+func (e *exitRequests) note(now time.Duration, event Event) {
+	switch {
+	case event.Kind == Signalled:
+		e.noteSignal(now, event.Signal)
+	case event.Kind == Replied && event.Reply.Err == nil:
+		e.noteReply(now, event.Reply)
+	}
+}
+
 func (e *exitRequests) noteSignal(now time.Duration, sig syscall.Signal) {
 	e.last, e.lastAt = sig, now
 	if e.podEnds {
@@ -31,9 +40,6 @@ func (e *exitRequests) noteSignal(now time.Duration, sig syscall.Signal) {
 }
 
 func (e *exitRequests) noteReply(now time.Duration, a Reply) {
-	if a.Err != nil {
-		return
-	}
 	switch e.podEnds = a.PodEnds; {
 	case !e.podEnds:
 		e.byKubelet = 0

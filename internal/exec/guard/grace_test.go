@@ -4,7 +4,6 @@ package guard_test
 
 import (
 	"errors"
-	"os"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -34,9 +33,8 @@ func (s *fixture) keepFinishing(d time.Duration) {
 func TestPlannedEndGivesTheGracePeriod(t *testing.T) {
 	const later = 20 * time.Second
 	for name, story := range map[string]struct {
-		noWitness bool
-		events    func(*fixture)
-		kill      time.Duration
+		events func(*fixture)
+		kill   time.Duration
 	}{
 		"while the renewals succeed": {events: func(s *fixture) { s.keepFinishing(2 * grace) }, kill: grace},
 		"until the stop budget after a loss": {events: func(s *fixture) {
@@ -59,16 +57,10 @@ func TestPlannedEndGivesTheGracePeriod(t *testing.T) {
 			s.reply(standby("stepped down"))
 			s.keepFinishing(2 * grace)
 		}, kill: grace},
-		"but not if the sidecar does not wait for the command": {
-			noWitness: true, events: func(s *fixture) { s.keepFinishing(later) }, kill: killIn,
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFixture(t)
-				if !story.noWitness {
-					s.witness = os.Stdin
-				}
 				f := s.activate("one")
 				story.events(s)
 				advance(2 * grace)
@@ -164,6 +156,24 @@ func TestTheStopSignalOfTheImageIsTheOnlyOne(t *testing.T) {
 				if code, err := s.result(); code != 3 || err != nil || s.outcomes()[0] != guard.Finished {
 					t.Errorf("code %d, %v, outcomes %v, want the command's code 3 and Finished", code, err, s.outcomes())
 				}
+			})
+		})
+	}
+}
+
+func TestACommandThatOutlivesAnotherSignalGetsItsStopSignalBeforeSIGKILL(t *testing.T) {
+	for name, steps := range deletions(active("one"), syscall.SIGUSR1) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newFixture(t)
+				f := s.activate("one")
+				steps[0](s)
+				steps[1](s)
+				over := s.now()
+				s.reply(standby("lost"))
+				advance(time.Minute)
+				f.wantAt(syscall.SIGTERM, over+killIn/2)
+				f.wantAt(syscall.SIGKILL, over+killIn)
 			})
 		})
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exec/stopping"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -50,14 +51,15 @@ type fixture struct {
 	started     []*fakeCommand
 	got         map[*fakeCommand][]signal
 
-	refusedTerm      string       // Begin refuses it
-	witness          syscall.Conn // the result of Begin
-	forwarderStopped chan error   // the results of Stopping
+	refusedTerm      string           // Begin refuses it
+	starts           chan guard.Start // from Begin and Ended to Follow
+	forwarderStopped chan error       // the results of Stopping
 
-	start func(*fakeCommand) error // called when the guard starts the command
-	code  int
-	err   error
-	done  chan struct{}
+	stopSignal syscall.Signal
+	start      func(*fakeCommand) error // called when the guard starts the command
+	code       int
+	err        error
+	done       chan struct{}
 }
 
 // newFixture runs a guard until the test ends.
@@ -67,14 +69,17 @@ func newFixture(t *testing.T, change ...func(*guard.Config)) *fixture {
 			chan error, 1,
 		),
 		done: make(chan struct{}), rings: make(chan struct{}, 1), got: map[*fakeCommand][]signal{},
-		start: func(*fakeCommand) error { return nil }, forwarderStopped: make(chan error, 1),
+		starts: make(chan guard.Start, 2),
+		start:  func(*fakeCommand) error { return nil }, forwarderStopped: make(chan error, 1),
 	}
 	cfg := guard.Config{
-		Leadership: s, Command: s, Signals: s.signals, Wait: -1, Clock: s.now, Alarm: s, Log: logr.Discard(),
+		Settings:   guard.Settings{Wait: -1, StopSignal: syscall.SIGTERM, Log: logr.Discard()},
+		Leadership: s, Command: s, Signals: s.signals, Clock: s.now, Alarm: s,
 	}
 	for _, c := range change {
 		c(&cfg)
 	}
+	s.stopSignal = cfg.StopSignal
 	go func() {
 		defer close(s.done)
 		s.code, s.err = guard.Run(t.Context(), cfg)
@@ -103,7 +108,9 @@ func (s *fixture) Set(at time.Duration) {
 		s.alarm.Stop()
 	}
 	s.alarmAt = at
-	s.alarm = time.AfterFunc(at-now, s.ring)
+	if at != guard.Never {
+		s.alarm = time.AfterFunc(at-now, s.ring)
+	}
 }
 
 func (s *fixture) ring() {
@@ -124,14 +131,28 @@ func (s *fixture) suspend(d time.Duration) {
 	if s.alarm != nil && time.Since(s.began)+s.skipped >= s.alarmAt {
 		s.ring()
 	}
+	for _, f := range s.started {
+		f.tell(stopping.Event{})
+	}
 }
 
-// Follow implements guard.Leadership.
+// Follow implements guard.Leadership. It answers the first request for a permit like the request
+// before.
 func (s *fixture) Follow(ctx context.Context, report func(guard.Reply)) error {
+	var last guard.Reply
+	var start guard.Start
 	for {
 		select {
-		case a := <-s.replies:
-			report(a)
+		case last = <-s.replies:
+			last.Start = start.Number
+			report(last)
+		case start = <-s.starts:
+			if last.Start, last.Sent = start.Number, s.now(); start.Term == s.refusedTerm {
+				last.Active = false
+			}
+			if start.Number != 0 {
+				report(last)
+			}
 		case err := <-s.broken:
 			return err
 		case <-ctx.Done():
@@ -141,12 +162,10 @@ func (s *fixture) Follow(ctx context.Context, report func(guard.Reply)) error {
 }
 
 // Begin implements guard.Leadership.
-func (s *fixture) Begin(_ context.Context, term string) (witness syscall.Conn, end func(), err error) {
-	if term == s.refusedTerm {
-		return nil, nil, errors.New("not active in that term")
-	}
-	return s.witness, func() {}, nil
-}
+func (s *fixture) Begin(start guard.Start) { s.starts <- start }
+
+// Contact implements guard.Leadership.
+func (*fixture) Contact() guard.Contact { return guard.Contact{} }
 
 // RecordRun implements guard.Leadership.
 func (s *fixture) RecordRun(context.Context) error {
@@ -158,6 +177,7 @@ func (s *fixture) RecordRun(context.Context) error {
 
 // Ended implements guard.Leadership.
 func (s *fixture) Ended(_ context.Context, outcome guard.Outcome) error {
+	s.starts <- guard.Start{}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ends = append(s.ends, outcome)
@@ -177,17 +197,20 @@ func (s *fixture) commands() []*fakeCommand {
 }
 
 // Start implements guard.Command.
-func (s *fixture) Start(l guard.Launch) (guard.ProcessTree, error) {
-	f := &fakeCommand{fixture: s, env: l.Env, main: make(chan struct{}), gone: make(chan struct{})}
+func (s *fixture) Start(env []string, first stopping.Order, _ guard.Contact) (guard.ProcessTree, error) {
+	f := &fakeCommand{
+		fixture: s, env: env, main: make(chan struct{}), gone: make(chan struct{}), events: make(chan stopping.Event, 8),
+	}
 	if err := s.start(f); err != nil {
 		return nil, err
 	}
-	if s.now() >= l.Deadline.Refuse {
+	if s.now() >= first.Schedule.Refuse {
 		return nil, guard.ErrTooLate
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.started = append(s.started, f)
+	go f.keep(first)
 	return f, nil
 }
 
@@ -270,6 +293,7 @@ type fakeCommand struct {
 	main, gone  chan struct{}
 	code        int
 	interrupted bool // the keeper has stopped it
+	events      chan stopping.Event
 }
 
 type signal struct {
@@ -277,11 +301,39 @@ type signal struct {
 	at time.Duration
 }
 
-// Signal implements guard.ProcessTree. It records all signals except SIGCONT.
-func (f *fakeCommand) Signal(sig syscall.Signal) {
-	if sig == syscall.SIGCONT {
-		return
+// keep is the command's keeper.
+func (f *fakeCommand) keep(first stopping.Order) {
+	machine := stopping.New(stopping.Settings{Stop: f.stopSignal})
+	for e := (stopping.Event{Orders: []stopping.Order{first}}); ; {
+		for _, effect := range machine.Step(f.now(), e) {
+			switch {
+			case effect.Kind == stopping.Signal:
+				f.signal(effect.Signal)
+			case effect.Kind == stopping.SignalRest && closed(f.main) && !closed(f.gone):
+				f.signal(syscall.SIGTERM)
+			}
+		}
+		select {
+		case e = <-f.events:
+		case <-time.After(machine.Wake() - f.now()):
+			e = stopping.Event{}
+		case <-f.gone:
+			return
+		}
 	}
+}
+
+// Order implements guard.ProcessTree.
+func (f *fakeCommand) Order(o stopping.Order) { f.tell(stopping.Event{Orders: []stopping.Order{o}}) }
+
+func (f *fakeCommand) tell(e stopping.Event) {
+	select {
+	case f.events <- e:
+	case <-f.gone:
+	}
+}
+
+func (f *fakeCommand) signal(sig syscall.Signal) {
 	now := f.now()
 	f.mu.Lock()
 	f.got[f] = append(f.got[f], signal{sig, now})
@@ -292,12 +344,11 @@ func (f *fakeCommand) Signal(sig syscall.Signal) {
 	}
 }
 
-func (f *fakeCommand) Main() <-chan struct{}      { return f.main }
-func (f *fakeCommand) Gone() <-chan struct{}      { return f.gone }
-func (f *fakeCommand) SetDeadline(guard.Deadline) {}
+func (f *fakeCommand) Main() <-chan struct{} { return f.main }
+func (f *fakeCommand) Gone() <-chan struct{} { return f.gone }
 
 func (f *fakeCommand) Kill() error {
-	f.Signal(syscall.SIGKILL)
+	f.signal(syscall.SIGKILL)
 	return nil
 }
 
@@ -310,6 +361,7 @@ func (f *fakeCommand) endMain(code int) {
 	if !closed(f.main) {
 		f.code = code
 		close(f.main)
+		f.tell(stopping.Event{Exited: true})
 	}
 }
 
@@ -331,7 +383,11 @@ func closed(c <-chan struct{}) bool {
 
 // exit makes the command and all its processes exit.
 func (f *fakeCommand) exit(code int) {
-	f.endMain(code)
+	if !closed(f.main) {
+		f.code = code
+		f.endOthers()
+		close(f.main)
+	}
 	f.endOthers()
 	synctest.Wait()
 }
@@ -428,10 +484,24 @@ func TestReplyIsValidFromTheTimeOfItsRequest(t *testing.T) {
 	})
 }
 
-func TestStopBudgetCountsFromTheLastActiveReply(t *testing.T) {
+func TestStopBudgetCountsFromTheNewsOfAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFixture(t)
 		f := s.activate("one")
+		advance(2 * budget) // the sidecar restarts
+		s.reply(standby("held by shop/a"))
+		advance(time.Minute)
+		f.wantAt(syscall.SIGTERM, 2*budget)
+		f.wantAt(syscall.SIGKILL, 2*budget+killIn)
+	})
+}
+
+func TestBesideAnOldSidecarTheStopBudgetCountsFromTheLastActiveReply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, old := newFixture(t), active("one")
+		old.Forgetful = true
+		s.reply(old)
+		f := s.commands()[0]
 		s.keepActive("one", 10*time.Second)
 		lastActive := s.now() - 200*time.Millisecond
 		s.reply(standby("stepping down"))

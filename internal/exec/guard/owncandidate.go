@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"syscall"
 	"time"
 
 	"github.com/podlease/podlease/pkg/election"
@@ -15,12 +14,29 @@ import (
 
 // OwnCandidate is the leadership of a candidate in this process. The candidate needs
 // election.Config.NativeSidecar, because the guard cancels its context after the command has
-// exited.
+// exited. It also needs the OwnCandidate as its election.Config.Commands.
 type OwnCandidate struct {
-	Candidate  *election.Candidate
-	StopBudget time.Duration
-	Clock      func() time.Duration
+	// Candidate must be set before Follow.
+	Candidate *election.Candidate
+
+	stopBudget time.Duration
+	clock      func() time.Duration
+	start      *latestStart
 }
+
+var _ election.Commands = (*OwnCandidate)(nil)
+
+// NewOwnCandidate returns a leadership without its candidate.
+func NewOwnCandidate(stopBudget time.Duration, clock func() time.Duration) *OwnCandidate {
+	return &OwnCandidate{stopBudget: stopBudget, clock: clock, start: newLatestStart()}
+}
+
+// Live implements election.Commands. The guard runs whenever the candidate does, so its permit
+// needs no deadline here.
+func (o *OwnCandidate) Live() bool { return o.start.get().Number != 0 }
+
+// Frozen implements election.Commands.
+func (*OwnCandidate) Frozen() bool { return false }
 
 // Follow implements Leadership. It also runs the candidate.
 func (o *OwnCandidate) Follow(ctx context.Context, report func(Reply)) error {
@@ -43,10 +59,10 @@ func (o *OwnCandidate) Follow(ctx context.Context, report func(Reply)) error {
 func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error {
 	for ctx.Err() == nil {
 		changed := o.Candidate.Changed()
-		a := Reply{Sent: o.Clock(), StopBudget: o.StopBudget}
+		start, sent := o.start.get(), o.clock()
 		l := o.Candidate.Leadership()
-		a.Active, a.ValidFor, a.Term, a.FencingToken = l.Active(), l.ValidFor, l.Term, l.FencingToken
-		a.RunID, a.State, a.Reason = l.RunID, l.State, l.Reason
+		a := ReplyOf(l)
+		a.Sent, a.Start, a.StopBudget = sent, start.Number, o.stopBudget
 		if !a.Active && o.connecting(l.Quorum.Needed) {
 			a.State, a.Reason = election.StateContending, "asking the nodes"
 		}
@@ -56,7 +72,7 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error 
 			}
 		}
 		report(a)
-		waitForNext(ctx, changed, a)
+		o.waitForNext(ctx, changed, a)
 	}
 	return nil
 }
@@ -93,21 +109,22 @@ func (o *OwnCandidate) connecting(needed int) bool {
 }
 
 // waitForNext waits until the next request is due.
-func waitForNext(ctx context.Context, changed <-chan struct{}, last Reply) {
-	timer := time.NewTimer(last.interval())
+func (o *OwnCandidate) waitForNext(ctx context.Context, changed <-chan struct{}, last Reply) {
+	timer := time.NewTimer(last.Interval())
 	defer timer.Stop()
 	select {
 	case <-changed:
+	case <-o.start.changed:
 	case <-timer.C:
 	case <-ctx.Done():
 	}
 }
 
-// Begin implements Leadership. The candidate needs no witness, because only the guard makes it
-// release the lease.
-func (*OwnCandidate) Begin(context.Context, string) (witness syscall.Conn, end func(), err error) {
-	return nil, func() {}, nil
-}
+// Begin implements Leadership.
+func (o *OwnCandidate) Begin(start Start) { o.start.swap(start) }
+
+// Contact implements Leadership.
+func (*OwnCandidate) Contact() Contact { return Contact{} }
 
 // Stopping implements Leadership. Only a sidecar can have a forwarder.
 func (*OwnCandidate) Stopping(context.Context, string) error { return nil }
@@ -118,7 +135,7 @@ func (o *OwnCandidate) RecordRun(ctx context.Context) error { return o.Candidate
 // Ended implements Leadership. After the last run of the command it does nothing, because the end
 // of Follow releases the lease.
 func (o *OwnCandidate) Ended(_ context.Context, outcome Outcome) error {
-	if outcome != Interrupted {
+	if o.start.swap(Start{}); outcome != Interrupted {
 		return nil
 	}
 	err := o.Candidate.Stopped()

@@ -57,7 +57,8 @@ func ownReasons(t *testing.T, count int, trips ...time.Duration) (reasons []stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &guard.OwnCandidate{Candidate: candidate, StopBudget: budget, Clock: clock}
+	o := guard.NewOwnCandidate(budget, clock)
+	o.Candidate = candidate
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	reported := make(chan string)

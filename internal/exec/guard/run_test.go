@@ -33,17 +33,25 @@ func TestCommandDoesNotStartIfItsRunHasSucceeded(t *testing.T) {
 func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 	lose := func(s *fixture) { s.reply(standby("held by shop/b")) }
 	interrupt := func(s *fixture) { s.signals <- syscall.SIGTERM; synctest.Wait() }
+	succeed := func(s *fixture) { s.commands()[0].endMain(0); synctest.Wait() }
 	for name, tc := range map[string]struct {
 		runID       string
+		inPod       bool
 		before      []func(*fixture) // before the command exits
 		code        int              // of the command
 		notRecorded error
 		recorded    int
 		want        int // the exit code of podlease exec
 	}{
-		"success":   {runID: "noon", recorded: 1},
-		"no run ID": {},
-		"failure":   {runID: "noon", code: 7, want: 7},
+		"success":                            {runID: "noon", recorded: 1},
+		"no run ID":                          {},
+		"failure":                            {runID: "noon", code: 7, want: 7},
+		"success in a Pod":                   {runID: "noon", inPod: true, recorded: 1},
+		"success after SIGTERM":              {runID: "noon", before: []func(*fixture){interrupt}, recorded: 1},
+		"success after the kubelet's signal": {runID: "noon", inPod: true, before: []func(*fixture){interrupt}},
+		"the kubelet's signal after the success": {
+			runID: "noon", inPod: true, before: []func(*fixture){succeed, interrupt}, recorded: 1,
+		},
 		"no quorum records it": {
 			runID: "noon", notRecorded: errors.New("lost"), recorded: 1, want: exit.NotRecorded,
 		},
@@ -53,7 +61,7 @@ func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newFixture(t)
+				s := newFixture(t, func(c *guard.Config) { c.InPod = tc.inPod })
 				s.notRecorded = tc.notRecorded
 				a := active("one")
 				a.RunID = tc.runID

@@ -7,16 +7,16 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -26,8 +26,9 @@ const (
 	requestTimeout = 500 * time.Millisecond
 	// streamRetry is the wait before the guard opens the event stream again.
 	streamRetry = time.Second
-	// heartbeatInterval is how often the guard shows the sidecar that it is not frozen.
-	heartbeatInterval = time.Second
+	// heartbeatInterval is the least time between two heartbeats. They go with the requests, so a guard
+	// whose loop hangs sends none.
+	heartbeatInterval = 750 * time.Millisecond
 	// connectRetry is the wait before the guard connects again after the sidecar closed the
 	// connection.
 	connectRetry = 200 * time.Millisecond
@@ -44,14 +45,30 @@ type Sidecar struct {
 
 	id     string // see sidecarclient.CommandHeader
 	client *http.Client
+	start  *latestStart
+	old    bool // the sidecar grants no permits; only Follow uses it
+
+	mu   sync.Mutex
+	hold hold
 }
 
 // NewSidecar returns the leadership of the sidecar at these addresses.
 func NewSidecar(address, control string, clock func() time.Duration, log logr.Logger) *Sidecar {
 	return &Sidecar{
 		URL: address, Control: control, Clock: clock, Log: log, id: rand.Text(),
-		client: sidecarclient.Direct(),
+		client: sidecarclient.Direct(), start: newLatestStart(),
 	}
+}
+
+// LeadContainer lets the sidecar see when this process ends, which must be the first one of its
+// container. Without that, the sidecar waits for the permit's deadline after the container was killed.
+// Call it before Follow. The caller must call end.
+func (s *Sidecar) LeadContainer() (end func()) {
+	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: permits.ContainerSocket(s.id), Net: "unixgram"})
+	if err != nil {
+		return func() {}
+	}
+	return func() { _ = socket.Close() }
 }
 
 // Follow implements Leadership.
@@ -67,13 +84,17 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	case <-tried:
 	case <-ctx.Done():
 	}
-	helpers.Go(func() { s.heartbeat(ctx) })
 	changes := make(chan Reply)
 	helpers.Go(func() { s.stream(ctx, changes) })
 	var change *Reply
-	for ctx.Err() == nil {
+	for beatAt := s.Clock(); ctx.Err() == nil; {
+		if now := s.Clock(); now >= beatAt {
+			beatAt = now + heartbeatInterval
+			helpers.Go(func() { s.heartbeat(ctx) })
+		}
 		a := s.ask(ctx)
 		if a.Err != nil && change != nil && !change.Active {
+			change.Start = a.Start
 			a = *change // without a reply, the end of a term in the stream still counts
 		}
 		report(a)
@@ -110,14 +131,11 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// heartbeat runs until ctx ends. It ignores errors: connect logs them, and an older sidecar does not
-// know the endpoint.
+// heartbeat ignores errors: connect logs them, and an older sidecar does not know the endpoint.
 func (s *Sidecar) heartbeat(ctx context.Context) {
-	for sleep(ctx, heartbeatInterval); ctx.Err() == nil; sleep(ctx, heartbeatInterval) {
-		request, cancel := context.WithTimeout(ctx, requestTimeout)
-		_, _ = s.at(s.Control).Post(request, "/v1/command/alive")
-		cancel()
-	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, _ = s.at(s.Control).Post(ctx, "/v1/command/alive")
 }
 
 func (s *Sidecar) at(address string) sidecarclient.Client {
@@ -127,40 +145,71 @@ func (s *Sidecar) at(address string) sidecarclient.Client {
 // waitForNext waits until the next request is due. If an event of the stream ends the wait, it
 // returns that event.
 func (s *Sidecar) waitForNext(ctx context.Context, changes <-chan Reply, last Reply) *Reply {
-	timer := time.NewTimer(last.interval())
+	timer := time.NewTimer(last.Interval())
 	defer timer.Stop()
 	select {
 	case a := <-changes:
 		return &a
+	case <-s.start.changed:
 	case <-timer.C:
 	case <-ctx.Done():
 	}
 	return nil
 }
 
+// ask asks for a permit after Begin, and otherwise only for the state.
 func (s *Sidecar) ask(ctx context.Context) Reply {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	sent := s.Clock()
-	l, err := s.at(s.URL).Leadership(ctx)
+	start, sent := s.start.get(), s.Clock()
+	var l sidecarclient.Leadership
+	var err error
+	switch {
+	case start.Number == 0:
+		l, err = s.askState(ctx)
+		s.old = !l.Permits
+	case s.old:
+		l, err = s.askOldSidecar(ctx, start)
+	default:
+		l, err = s.askPermit(ctx, start)
+	}
 	if err == nil && l.Active && l.Term == "" {
-		err = errors.New("the leadership document names no term")
+		err = fmt.Errorf("the leadership document of the sidecar at %s names no term", s.URL)
 	}
 	if err != nil {
-		return Reply{Sent: sent, Err: fmt.Errorf("no reply from the sidecar at %s: %w", s.URL, err)}
+		return Reply{Sent: sent, Start: start.Number, Err: err}
 	}
 	a := replyOf(l.Document)
-	a.Sent, a.StopBudget = sent, l.StopBudget // without a stop budget, the command gets no SIGTERM
-	a.Forwards, a.GracePeriod = l.Forwards, l.GracePeriod
+	a.Sent, a.Start, a.StopBudget = sent, start.Number, l.StopBudget // without a stop budget, the command gets no SIGTERM
+	a.Forwards, a.GracePeriod, a.Forgetful = l.Forwards, l.GracePeriod, !l.Permits
 	a.FinishFor, a.HeldFor = time.Duration(l.FinishForMs)*time.Millisecond, time.Duration(l.HeldForMs)*time.Millisecond
+	// A drain alone is no deletion, but an older sidecar does not say which one it is.
+	a.PodEnds = l.Retired || l.Draining && (l.Deleted || !l.Permits)
 	return a
+}
+
+func (s *Sidecar) askState(ctx context.Context) (sidecarclient.Leadership, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	l, err := s.at(s.URL).Leadership(ctx)
+	if err != nil {
+		return l, fmt.Errorf("no reply from the sidecar at %s: %w", s.URL, err)
+	}
+	return l, nil
+}
+
+func (s *Sidecar) askPermit(ctx context.Context, start Start) (sidecarclient.Leadership, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	client := s.at(s.Control)
+	client.Start = start.Number
+	l, err := client.Permit(ctx)
+	return l, s.controlError(err)
 }
 
 func replyOf(d sidecarclient.Document) Reply {
 	return Reply{
 		Active: d.Active, ValidFor: time.Duration(d.ValidForMs) * time.Millisecond,
 		Term: d.Term, FencingToken: d.FencingToken, RunID: d.RunID, State: election.State(d.State), Reason: d.Reason,
-		PodEnds: d.Retired || d.Draining,
+		PodEnds: d.Retired,
 	}
 }
 
@@ -181,30 +230,16 @@ func (s *Sidecar) stream(ctx context.Context, changes chan<- Reply) {
 	}
 }
 
-// Begin implements Leadership. The witness is the connection of an open request, during which the
-// sidecar does not release the lease. Beside an older sidecar, or without the control address, there
-// is none, and only the stop budget protects a hand-over.
-func (s *Sidecar) Begin(ctx context.Context, term string) (witness syscall.Conn, end func(), err error) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var conn syscall.Conn
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(got httptrace.GotConnInfo) { conn, _ = got.Conn.(syscall.Conn) },
-	})
-	accepted, ended := make(chan struct{}), make(chan error, 1)
-	go func() {
-		path := "/v1/command/running?term=" + url.QueryEscape(term)
-		ended <- s.at(s.Control).Hold(ctx, path, requestTimeout, func() { close(accepted) })
-	}()
-	select {
-	case <-accepted:
-		return conn, func() { cancel(); <-ended }, nil //nolint:errcheck // the error of cancel
-	case err = <-ended:
+// Begin implements Leadership.
+func (s *Sidecar) Begin(start Start) { s.start.swap(start) }
+
+// Contact implements Leadership.
+func (s *Sidecar) Contact() Contact {
+	start := s.start.get().Number
+	if h := s.currentHold(); h.start == start {
+		return Contact{Hold: h.conn}
 	}
-	cancel()
-	if sidecarclient.Refused(err) || errors.Is(err, context.DeadlineExceeded) {
-		return nil, nil, s.controlError(err)
-	}
-	return nil, func() {}, nil
+	return Contact{Reporter: Reporter{Control: s.Control, Program: s.id, Start: start}}
 }
 
 // Stopping implements Leadership.
@@ -221,11 +256,14 @@ func (s *Sidecar) RecordRun(ctx context.Context) error {
 
 // Ended implements Leadership.
 func (s *Sidecar) Ended(ctx context.Context, outcome Outcome) error {
+	client := s.at(s.Control)
+	client.Start = s.start.swap(Start{}).Number
+	s.swapHold(hold{}).close()
 	path := "/v1/stopped"
 	if outcome != Interrupted {
 		path = "/v1/command/ended?failed=" + strconv.FormatBool(outcome == Failed)
 	}
-	_, err := s.at(s.Control).Post(ctx, path)
+	_, err := client.Post(ctx, path)
 	if sidecarclient.Refused(err) {
 		return nil // no hand-over waits for the command
 	}

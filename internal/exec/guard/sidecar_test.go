@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -148,6 +149,7 @@ func TestFollowReportsValidRepliesAndErrors(t *testing.T) {
 	a.Sent = 0
 	want := guard.Reply{
 		Active: true, ValidFor: 7 * time.Second, StopBudget: 2500 * time.Millisecond, Term: "one", FencingToken: 42,
+		Forgetful: true,
 	}
 	if a != want {
 		t.Errorf("%+v, want %+v", a, want)
@@ -235,16 +237,50 @@ func TestErrorAtTheControlAddressNamesTheFlag(t *testing.T) {
 	wantErr("no program", "refused")
 }
 
-func TestCommandMayStartUnlessTheSidecarRefusesItsTerm(t *testing.T) {
-	for status, starts := range map[int]bool{http.StatusNotFound: true, http.StatusConflict: false} {
-		f, s, _ := startFollowing(t)
-		f.controlStatus = status
-		_, _, err := s.Begin(t.Context(), "one")
-		for errors.Is(err, context.DeadlineExceeded) { // on a busy machine, the guard asks again too
-			_, _, err = s.Begin(t.Context(), "one")
+func TestOnlyASidecarThatWaitsForTheCommandGivesAPermit(t *testing.T) {
+	for _, tc := range []struct {
+		permits bool // the sidecar says that it grants them
+		status  int  // of its control address
+		granted bool
+	}{
+		{true, http.StatusAccepted, true},
+		{true, http.StatusNotFound, false}, // another program
+		{true, http.StatusTooManyRequests, false},
+		{false, http.StatusOK, true},
+		{false, http.StatusNotFound, true}, // the first release
+		{false, http.StatusConflict, false},
+		{false, http.StatusBadGateway, false},
+	} {
+		f, s, updates := startFollowing(t)
+		f.set(func(w http.ResponseWriter) {
+			w.Header().Set("Podlease-Permits", strconv.FormatBool(tc.permits))
+			replies(http.StatusOK, activeDocument)(w)
+		})
+		f.mu.Lock()
+		f.controlStatus = tc.status
+		f.mu.Unlock()
+		waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && a.Forgetful != tc.permits })
+		s.Begin(guard.Start{Number: 1, Term: "one"})
+		a := waitForReply(t, updates, func(a guard.Reply) bool {
+			return a.Start == 1 && !errors.Is(a.Err, context.DeadlineExceeded) // on a busy machine, the guard asks again too
+		})
+		if granted := a.Err == nil; granted != tc.granted {
+			t.Errorf("%+v: %+v", tc, a)
 		}
-		if (err == nil) != starts {
-			t.Errorf("status %d: %v, want a start: %v", status, err, starts)
+	}
+}
+
+func TestADrainIsADeletionOnlyIfTheHookHasSentIt(t *testing.T) {
+	f, _, updates := startFollowing(t)
+	for _, deleted := range []bool{false, true} {
+		f.set(func(w http.ResponseWriter) {
+			w.Header().Set("Podlease-Permits", "true")
+			w.Header().Set("Podlease-Deleted", strconv.FormatBool(deleted))
+			replies(http.StatusOK, fmt.Sprintf(`{"lock":"orders","draining":true,"reason":"%t"}`, deleted))(w)
+		})
+		a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Reason == strconv.FormatBool(deleted) })
+		if a.PodEnds != deleted {
+			t.Errorf("deleted is %t: %+v", deleted, a)
 		}
 	}
 }

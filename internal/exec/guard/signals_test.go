@@ -48,7 +48,7 @@ func TestSignalsWaitForTheForwarder(t *testing.T) {
 			f.fixture.signals <- syscall.SIGTERM
 			advance(soon)
 			stepDown(f)
-		}, signals{syscall.SIGTERM: maxDelay, syscall.SIGKILL: killIn}},
+		}, signals{syscall.SIGTERM: maxDelay, syscall.SIGKILL: soon + killIn}},
 		"only if they ask the command to exit": {func(f *fakeCommand) {
 			f.fixture.signals <- syscall.SIGHUP
 			f.fixture.signals <- syscall.SIGQUIT

@@ -3,7 +3,6 @@
 package guard
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"syscall"
@@ -13,91 +12,95 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// waitForLease waits until the candidate is active, and returns its first reply in this state.
-func (g *guard) waitForLease(ctx context.Context) (Reply, error) {
-	w := leaseWait{guard: g, began: g.Clock()}
-	tick, stop := g.waitTicks()
-	defer stop()
-	for g.exits.byKubelet == 0 {
-		select {
-		case a := <-g.replies:
-			g.exits.noteReply(g.Clock(), a)
-			if a.State == election.StateRan {
-				return Reply{}, &exit.Error{Code: 0, Text: "the command does not start: " + a.Reason}
-			}
-			if g.exits.byKubelet == 0 && w.allowsStart(a) {
-				return a, nil
-			}
-		case received := <-g.Signals:
-			sig, _ := received.(syscall.Signal)
-			g.exits.noteSignal(g.Clock(), sig)
-			if g.exits.asksToExit(sig) || sig == syscall.SIGHUP && !g.Init {
-				return Reply{}, endedBy(sig)
-			}
-		case err := <-g.failed:
-			return Reply{}, err
-		case <-ctx.Done():
-			return Reply{}, ctx.Err()
-		case <-tick:
-		}
-		if w.over() {
-			return Reply{}, w.giveUp()
-		}
-	}
-	return Reply{}, endedBy(g.exits.byKubelet)
-}
-
-func endedBy(sig syscall.Signal) error {
-	return &exit.Error{Code: exit.Signalled + int(sig), Text: fmt.Sprintf("signal %q ended the wait for the lease", sig)}
-}
-
-// waitTicks returns a ticker for checking whether the wait is over, or nil if it has no limit.
-func (g *guard) waitTicks() (c <-chan time.Time, stop func()) {
-	if g.Wait < 0 {
-		return nil, func() {}
-	}
-	ticker := time.NewTicker(waitInterval)
-	return ticker.C, ticker.Stop
-}
+// startupTime is how long a candidate may need after its start to find the holder. With a wait of
+// 0 s, the guard gives up after that time.
+const startupTime = 3 * time.Second
 
 // leaseWait is one wait for the lease.
 type leaseWait struct {
-	*guard
-	began    time.Duration
-	last     Reply
+	began time.Duration
+	// fresh is when the last start ended. The reply to an earlier request may be about its term.
+	fresh    time.Duration
+	last     Reply // the last one that did not let the command start
 	answered bool
 	logged   string // the last reason in the log, without digits
 	warned   bool   // the log has an error about this wait
 }
 
-// allowsStart reports whether the command may start after a reply. If the request is older than
-// the wait, the reply may be about an earlier term.
-func (w *leaseWait) allowsStart(a Reply) bool {
-	if a.Sent < w.began {
-		return false
+// stepWaiting asks for a permit when the candidate is active, and starts the command with it.
+func (m *Machine) stepWaiting(e Event) {
+	end, refused := m.endOfWait(e), false
+	if end == nil && e.Kind == Replied {
+		refused = m.waitingReply(e.Reply)
 	}
-	if a.Active && w.Clock() < a.Sent+a.ValidFor {
+	if end == nil && (m.phase == waiting || refused) && m.now >= m.giveUpAt() {
+		end = &Effect{Kind: Exit, Err: m.giveUp()}
+	}
+	switch {
+	case m.phase == asking && (refused || end != nil): // the candidate may have granted the permit
+		m.report(Interrupted, end)
+	case end != nil:
+		m.phase = exited
+		m.emit(*end)
+	}
+}
+
+// endOfWait returns the exit that an event causes while no command runs, or nil.
+func (m *Machine) endOfWait(e Event) *Effect {
+	var err error
+	switch {
+	case e.Kind == Broken:
+		err = e.Err
+	case e.Kind == Replied && e.Reply.State == election.StateRan:
+		err = &exit.Error{Code: 0, Text: "the command does not start: " + e.Reply.Reason}
+	case e.Kind == Signalled && (m.exits.asksToExit(e.Signal) || e.Signal == syscall.SIGHUP && !m.Init):
+		err = endedBy(e.Signal)
+	case m.exits.byKubelet != 0:
+		err = endedBy(m.exits.byKubelet)
+	default:
+		return nil
+	}
+	return &Effect{Kind: Exit, Err: err}
+}
+
+// waitingReply reports whether the reply denies the permit that the guard has asked for.
+func (m *Machine) waitingReply(a Reply) (refused bool) {
+	valid := a.Active && m.now < a.Sent+a.ValidFor
+	switch {
+	case a.Sent < m.wait.fresh, m.phase == asking && a.Start != m.start.Number:
+	case valid && m.phase == waiting:
+		m.phase, m.start = asking, Start{Number: m.start.Number + 1, Term: a.Term}
+		m.emit(Effect{Kind: Begin, Start: m.start})
+	case valid && a.Term == m.start.Term:
+		m.launch(a)
+	case valid: // the next start is for the new term
+		return true
+	default:
+		m.noteObstacle(a)
 		return true
 	}
-	w.last = a
-	w.answered = w.answered || a.Err == nil
-	unnoticed := a.State == election.StateNoCommand && w.Clock()-w.began < startupTime // that command is this one
-	if reason := election.WithoutDigits(w.reason()); reason != w.logged && !unnoticed {
-		w.logged = reason
-		w.Log.Info("waiting for the lease", "reason", w.reason())
-	}
-	w.warn()
 	return false
 }
 
-// warn logs an error if only a repair can end the wait. A log that has only errors would be silent
-// otherwise.
-func (w *leaseWait) warn() {
-	faulty := w.last.Err != nil || slices.Contains(faultStates, w.last.State)
-	if faulty && !w.warned && !w.over() && w.Clock()-w.began >= startupTime {
-		w.warned = true
-		w.Log.Error(nil, "the command cannot start: podlease exec keeps waiting for the lease", "reason", w.reason())
+func (m *Machine) noteObstacle(a Reply) {
+	w := &m.wait
+	w.last, w.answered = a, w.answered || a.Err == nil
+	starting := m.now-w.began < startupTime
+	unnoticed := a.State == election.StateNoCommand && starting // that command is this one
+	if reason := election.WithoutDigits(w.reason()); reason != w.logged && !unnoticed {
+		w.logged = reason
+		m.Log.Info("waiting for the lease", "reason", w.reason())
 	}
+	// Only a repair can end this wait. A log that has only errors would be silent otherwise.
+	faulty := a.Err != nil || slices.Contains(faultStates, a.State)
+	if faulty && !w.warned && !starting && m.now < m.giveUpAt() {
+		w.warned = true
+		m.Log.Error(nil, "the command cannot start: podlease exec keeps waiting for the lease", "reason", w.reason())
+	}
+}
+
+func endedBy(sig syscall.Signal) error {
+	return &exit.Error{Code: exit.Signalled + int(sig), Text: fmt.Sprintf("signal %q ended the wait for the lease", sig)}
 }
 
 // faultStates are the states in which the end of another candidate's term does not help.
@@ -113,13 +116,17 @@ func (w *leaseWait) reason() string {
 	return "no reply yet"
 }
 
-// over reports whether the guard must give up now.
-func (w *leaseWait) over() bool {
-	waited := w.Clock() - w.began
-	if w.Wait == 0 {
-		return w.unavailable() || waited >= startupTime
+// giveUpAt returns when the wait ends. A permit that the guard has asked for may still arrive.
+func (m *Machine) giveUpAt() time.Duration {
+	switch {
+	case m.Wait < 0:
+		return Never
+	case m.Wait > 0:
+		return m.wait.began + min(m.Wait, Never-m.wait.began)
+	case m.wait.unavailable():
+		return m.wait.began
 	}
-	return w.Wait > 0 && waited >= w.Wait
+	return m.wait.began + startupTime
 }
 
 // unavailable reports whether the candidate knows that the lease is not available.
@@ -135,11 +142,12 @@ var startupStates = []election.State{
 
 // giveUp returns the error for the end of the wait. Without any reply, the settings are probably
 // wrong, so the exit code differs from the code for a held lock.
-func (w *leaseWait) giveUp() error {
+func (m *Machine) giveUp() error {
+	w := &m.wait
 	code := exit.GaveUp
 	if !w.answered {
 		code = exit.Other
 	}
-	waited := (w.Clock() - w.began).Round(time.Millisecond)
+	waited := (m.now - w.began).Round(time.Millisecond)
 	return &exit.Error{Code: code, Text: fmt.Sprintf("gave up waiting for the lease after %v: %s", waited, w.reason())}
 }

@@ -21,11 +21,28 @@ type bystander struct{ pid int }
 // spreadTime is how long a supervisor may take to signal all processes.
 const spreadTime = 50 * time.Millisecond
 
-// newBystander must run on a locked thread. A container's first process needs no bystander, because
-// the runtime signals only that process.
-func newBystander() bystander {
+// bystanderProgram returns an empty path if there can be no bystander. A container's first process
+// needs none, because the runtime signals only that process.
+func bystanderProgram() string {
 	path, err := exec.LookPath("sleep")
 	if err != nil || os.Getppid() == 1 {
+		return ""
+	}
+	return path
+}
+
+// bystanderPatience is how long a signal must wait before got can tell.
+func bystanderPatience() time.Duration {
+	if bystanderProgram() == "" {
+		return 0
+	}
+	return spreadTime
+}
+
+// newBystander must run on a locked thread.
+func newBystander() bystander {
+	path := bystanderProgram()
+	if path == "" {
 		return bystander{}
 	}
 	var all, before unix.Sigset_t
@@ -40,14 +57,6 @@ func newBystander() bystander {
 		Dir: "/", Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL},
 	})
 	return bystander{pid}
-}
-
-// patience is how long a signal must wait before got can tell.
-func (b *bystander) patience() time.Duration {
-	if b.pid == 0 {
-		return 0
-	}
-	return spreadTime
 }
 
 // got reports whether the bystander has got the signal.

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
 // checkInterval is how often the guard checks the keeper and the command without a cause.
@@ -57,18 +58,18 @@ func without(env []string, names ...string) []string {
 }
 
 // Start implements guard.Command. It does not wait for the keeper, which may be frozen.
-func (c *Command) Start(l guard.Launch) (guard.ProcessTree, error) {
+func (c *Command) Start(env []string, first stopping.Order, contact guard.Contact) (guard.ProcessTree, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := &tree{
-		command: c, deadline: l.Deadline, foreign: map[int]bool{}, wantsTerminal: interactive(),
+		command: c, standing: first, foreign: map[int]bool{}, wantsTerminal: interactive(),
 		main: make(chan struct{}), gone: make(chan struct{}), marker: newMarker(),
 		sent: map[syscall.Signal]time.Time{},
 	}
 	for _, pid := range descendants(os.Getpid(), nil) {
 		t.foreign[pid] = true
 	}
-	if err := c.startKeeper(t, l); err != nil {
+	if err := c.startKeeper(t, env, contact); err != nil {
 		t.marker.remove()
 		_ = t.keeper.socket.Close()
 		return nil, fmt.Errorf("start the process %s: %w", processName, err)
@@ -78,7 +79,7 @@ func (c *Command) Start(l guard.Launch) (guard.ProcessTree, error) {
 	return t, nil
 }
 
-func (c *Command) startKeeper(t *tree, l guard.Launch) error {
+func (c *Command) startKeeper(t *tree, env []string, contact guard.Contact) error {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return err
@@ -86,17 +87,17 @@ func (c *Command) startKeeper(t *tree, l guard.Launch) error {
 	defer unix.Close(ends[1])
 	syscall.CloseOnExec(ends[0])
 	t.keeper.socket = os.NewFile(uintptr(ends[0]), "keeper")
-	t.order(noAction) // the keeper starts the command when it has a deadline
-	witness := noFile
-	if l.Witness != nil {
-		if witness, err = inheritable(l.Witness); err != nil { // the sidecar has just closed it
+	t.order(stopping.NoAction) // the keeper starts the command when it has a schedule
+	hold := noFile
+	if contact.Hold != nil {
+		if hold, err = inheritable(contact.Hold); err != nil { // the sidecar has just closed it
 			return fmt.Errorf("%w: %w", guard.ErrTooLate, err)
 		}
-		defer unix.Close(witness)
+		defer unix.Close(hold)
 	}
 	t.keeperPID, err = launch{
-		link: ends[1], witness: witness, foreground: t.wantsTerminal, signals: c.signals,
-		path: c.path, argv: c.argv, env: slices.Concat(c.env, l.Env),
+		link: ends[1], hold: hold, reporter: contact.Reporter, foreground: t.wantsTerminal, signals: c.signals,
+		path: c.path, argv: c.argv, env: slices.Concat(c.env, env),
 	}.start()
 	return err
 }

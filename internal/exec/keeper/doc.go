@@ -2,7 +2,7 @@
 // dies or is frozen. Each run of the command has two such processes, which watch each other:
 //
 //	podlease exec          the guard: follows the lease, writes the log, shares the terminal
-//	└─ lease-keeper        the keeper: knows only the deadline, and does no I/O that can block
+//	└─ lease-keeper        the keeper: follows the last permit, and waits for no I/O
 //	   └─ the command
 //
 // The keeper is a new process that adopts orphans. So its descendants are exactly the processes of
@@ -10,7 +10,7 @@
 // inherited from a shell. The keeper has its own process group, so a signal to the shell's job
 // does not reach it.
 //
-//	the guard is frozen    the keeper stops the command at the last deadline that it got
+//	the guard is frozen    the keeper stops the command as its last permit says, and reports that
 //	the guard dies         the keeper kills the command at once
 //	the keeper is frozen   the guard continues it, and sends SIGKILL to the command by itself
 //	the keeper dies        the guard adopts the command's processes, and kills them at once

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/podlease/podlease/internal/cmdline/exit"
+	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
 const codeOfSIGINT = exit.Signalled + int(syscall.SIGINT)
@@ -141,7 +142,7 @@ func (j *job) check(t *tree) {
 // suspend stops the command and then the guard. It returns when the guard continues.
 func (j *job) suspend(t *tree, target int, sig syscall.Signal) {
 	t.suspended = true
-	t.order(suspendJob)
+	t.order(stopping.Suspend)
 	j.stop(target, sig)
 }
 
@@ -163,7 +164,7 @@ func (j *job) resume(t *tree) {
 		j.terminal.giveTo(t.group())
 	}
 	t.suspended = false
-	t.order(resumeJob)
+	t.order(stopping.Resume)
 }
 
 // commandGone takes the terminal back if a group of the command had it.

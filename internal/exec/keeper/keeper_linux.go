@@ -1,10 +1,12 @@
 package keeper
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
 // Main returns at once unless a Command has started this process as its keeper. Each program that
@@ -27,15 +30,19 @@ func Main() {
 	signal.Notify(received, ForwardedSignals()...)
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	syscall.CloseOnExec(l.link)
-	syscall.CloseOnExec(l.witness)
+	syscall.CloseOnExec(l.hold)
 	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}, signals: received}
 	k.Signals, k.received = l.signals, map[syscall.Signal]time.Duration{}
+	k.arrivals, k.reporter = k.guard.arrivals(), l.reporter
 	if errno, failed := errors.AsType[syscall.Errno](k.run(l)); failed {
 		k.status.Errno = uint32(errno)
 	}
 	k.status.Gone = true
 	k.guard.send(k.status)
-	_ = unix.Shutdown(l.witness, unix.SHUT_WR) // ends the connection even if a frozen guard has a copy
+	_ = unix.Shutdown(l.hold, unix.SHUT_WR) // ends the connection even if a frozen guard has a copy
+	if !k.guardTakesOver() {
+		k.reporter.Gone(context.Background())
+	}
 	syscall.Exit(0)
 }
 
@@ -51,59 +58,103 @@ func ForwardedSignals() []os.Signal {
 	return out
 }
 
-// keeper is the state of the process lease-keeper.
+// handOverTime is how long the guard may take to notice that all processes are gone.
+const handOverTime = 250 * time.Millisecond
+
+// keeper is the state of the process lease-keeper. A stopping.Machine makes its decisions.
 type keeper struct {
 	guard    link[order, status]
+	arrivals <-chan struct{}  // of guard
 	signals  <-chan os.Signal // see tree.keeperSignalled
-	alarm    guard.Alarm
-	deadline guard.Deadline
+	reporter guard.Reporter
 	status   status
+	event    stopping.Event // for the next step
 
 	signaller
 
-	expired   bool // the time to stop has passed
 	suspended bool
 }
 
 // run starts the command, and returns when all its processes have exited.
-func (k *keeper) run(l launch) (err error) {
-	if k.alarm, err = guard.NewBootAlarm(); err != nil {
+func (k *keeper) run(l launch) error {
+	alarm, err := guard.NewBootAlarm()
+	if err != nil {
 		return err
 	}
 	children, err := adoptOrphans()
 	if err != nil {
 		return err
 	}
-	arrivals := k.guard.arrivals()
-	orders := k.receive() // the guard has sent the first deadline before it started the keeper
-	if k.status.TooLate = boottime.Now() >= k.deadline.Refuse; k.status.TooLate {
-		return nil
-	}
-	if err := k.start(l); err != nil {
-		return err
-	}
-	k.bystander = newBystander()
-	for reported := (status{}); reap(k.childChanged); reported, orders = k.status, nil {
+	machine := stopping.New(stopping.Settings{Stop: k.Stop, Patience: bystanderPatience()})
+	for reported := (status{}); k.status.PID == 0 || reap(k.childChanged); reported = k.status {
 		for len(k.signals) > 0 {
 			k.noteSignal(<-k.signals)
 		}
-		orders = append(orders, k.receive()...)
-		for _, o := range orders {
-			k.step(boottime.Now(), o)
+		// The guard has sent the first order before it started the keeper.
+		k.event.Orders, k.event.GuardDied = k.guard.arrived()
+		event := k.event
+		k.event = stopping.Event{}
+		for _, e := range machine.Step(boottime.Now(), event) {
+			if err := k.do(e, l); err != nil || k.status.TooLate {
+				return err
+			}
 		}
-		k.alarm.Set(k.step(boottime.Now(), order{}))
-		if len(orders) > 0 || k.status != reported {
+		alarm.Set(min(machine.Wake(), k.followOrphans()))
+		if len(event.Orders) > 0 || k.status != reported {
 			k.guard.send(k.status)
 		}
 		select {
 		case sig := <-k.signals:
 			k.noteSignal(sig)
-		case <-arrivals:
+		case <-k.arrivals:
 		case <-children:
-		case <-k.alarm.Rings():
+		case <-alarm.Rings():
 		}
 	}
 	return nil
+}
+
+func (k *keeper) do(e stopping.Effect, l launch) error {
+	switch e.Kind {
+	case stopping.Start:
+		return k.start(l)
+	case stopping.Refuse:
+		k.status.TooLate = true
+	case stopping.Interrupt:
+		k.status.Interrupted = true
+	case stopping.Signal:
+		k.passOn(e.Signal)
+	case stopping.SignalRest:
+		k.signalRest()
+	case stopping.SuspendAll:
+		k.suspended = true
+		k.signalAll(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
+	case stopping.ContinueAll:
+		k.suspended = false
+		k.signalAll(syscall.SIGCONT, syscall.SIGCONT)
+	case stopping.KillAll:
+		k.bystander.end()
+		k.signalAll(syscall.SIGKILL, syscall.SIGKILL)
+	case stopping.Report:
+		go k.reporter.Lives(context.Background()) // the loop must not wait; the request has a deadline
+	}
+	return nil
+}
+
+// guardTakesOver reports whether the guard answers that it has read the last status. It then
+// confirms the stop itself.
+func (k *keeper) guardTakesOver() bool {
+	for limit := time.After(handOverTime); ; {
+		orders, closed := k.guard.arrived()
+		if answered := slices.Contains(orders, farewell); answered || closed {
+			return answered
+		}
+		select {
+		case <-k.arrivals:
+		case <-limit:
+			return false
+		}
+	}
 }
 
 func (k *keeper) noteSignal(received os.Signal) {
@@ -111,20 +162,6 @@ func (k *keeper) noteSignal(received os.Signal) {
 	k.received[sig] = boottime.Now()
 	k.status.Received++
 	k.status.LastReceived = int32(sig)
-}
-
-// receive returns all orders that have arrived, and takes over the newest deadline. So a keeper
-// that was held up does not enforce one that the guard has extended since. When the guard has died,
-// the deadline is in the past.
-func (k *keeper) receive() []order {
-	orders, closed := k.guard.arrived()
-	for _, o := range orders {
-		k.moveDeadline(o.Deadline)
-	}
-	if closed {
-		k.moveDeadline(guard.Deadline{})
-	}
-	return orders
 }
 
 func (k *keeper) start(l launch) error {
@@ -136,7 +173,9 @@ func (k *keeper) start(l launch) error {
 			Foreground: l.foreground && standardInput.foreground() == guardGroup,
 		},
 	})
-	k.status.PID = int32(pid)
+	if k.status.PID = int32(pid); err == nil {
+		k.bystander = newBystander()
+	}
 	return err
 }
 
@@ -147,70 +186,9 @@ func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
 	case pid != int(k.status.PID) || k.status.Exited:
 	case !state.Stopped():
 		k.status.Exited, k.status.Code, k.status.Signalled = true, exitCode(state), state.Signaled()
+		k.event.Exited, k.event.Signalled = true, state.Signaled()
 	case !k.suspended:
 		k.status.Stops++
 		k.status.StopSignal = int32(state.StopSignal())
-	}
-}
-
-// moveDeadline takes a new deadline. After the keeper has ended the term, only a guard that knows of
-// that end may give the command more time.
-func (k *keeper) moveDeadline(to guard.Deadline) {
-	if k.expired && to.Refuse > k.deadline.Refuse {
-		k.deadline.Kill = min(k.deadline.Kill, to.Kill)
-		return
-	}
-	k.deadline = to
-}
-
-// step sends the signals that are due, and then those of an order. So a resumed job cannot act after
-// its deadline. It returns the time of the next step.
-func (k *keeper) step(now time.Duration, o order) time.Duration {
-	d := k.deadline
-	expires := now >= min(d.Signal, d.Kill) && !k.expired
-	if expires {
-		k.expired, k.status.Interrupted = true, !k.status.Exited
-	}
-	if now >= d.Kill {
-		k.bystander.end()
-		k.signalAll(syscall.SIGKILL, syscall.SIGKILL)
-		return now + guard.KillInterval
-	}
-	if expires {
-		k.askToExit(now)
-	}
-	k.carryOut(now, o)
-	k.passOn(now)
-	k.spreadTERM(k.mainIsOver(now) || k.expired && now >= d.SignalAll)
-	return k.nextStep(now)
-}
-
-func (k *keeper) nextStep(now time.Duration) time.Duration {
-	next := k.deadline.Kill
-	for _, at := range []time.Duration{k.deadline.Signal, k.deadline.SignalAll, k.spreadAt} {
-		if at > now {
-			next = min(next, at)
-		}
-	}
-	if len(k.waiting) > 0 {
-		next = min(next, k.waiting[0].due)
-	}
-	if len(k.withoutTERM) > 0 { // the kernel does not report an adoption
-		next = min(next, now+guard.KillInterval)
-	}
-	return next
-}
-
-func (k *keeper) carryOut(now time.Duration, o order) {
-	switch o.Action {
-	case sendSignal:
-		k.order(now, syscall.Signal(o.Signal))
-	case suspendJob:
-		k.suspended = true
-		k.signalAll(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
-	case resumeJob:
-		k.suspended = false
-		k.order(now, syscall.SIGCONT)
-	case noAction:
 	}
 }

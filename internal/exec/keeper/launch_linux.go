@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/exec/guard"
 )
 
 const (
@@ -26,18 +28,19 @@ const (
 // launch is what a new keeper must know. It inherits its files under numbers that are free in the
 // guard, because the command may need any other file that the guard has inherited.
 type launch struct {
-	link, witness int  // files; see guard.Launch.Witness
-	foreground    bool // the command gets the terminal at its start
-	signals       Signals
-	path          string
-	argv, env     []string
+	link, hold int // files; see guard.Contact
+	reporter   guard.Reporter
+	foreground bool // the command gets the terminal at its start
+	signals    Signals
+	path       string
+	argv, env  []string
 }
 
 // start starts the keeper, and returns its PID.
 func (l launch) start() (int, error) {
-	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %d %t %d %t",
-		launchVariable, l.link, l.witness, l.foreground, int(l.signals.Stop), l.signals.ToGroup))
-	packed := packWords(append([]string{l.path}, l.argv...))
+	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %d %t %d %t %d",
+		launchVariable, l.link, l.hold, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start))
+	packed := packWords(append([]string{l.reporter.Control, l.reporter.Program, l.path}, l.argv...))
 	for i, part := range slices.Collect(slices.Chunk(packed, partSize)) {
 		env = append(env, partVariable(i)+"="+string(part))
 	}
@@ -73,7 +76,7 @@ func unpackWords(packed string) (words []string) {
 // inheritedLaunch returns false unless this process is a keeper.
 func inheritedLaunch() (l launch, ok bool) {
 	_, err := fmt.Sscan(os.Getenv(launchVariable),
-		&l.link, &l.witness, &l.foreground, &l.signals.Stop, &l.signals.ToGroup)
+		&l.link, &l.hold, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start)
 	if err != nil {
 		return launch{}, false
 	}
@@ -82,10 +85,10 @@ func inheritedLaunch() (l launch, ok bool) {
 		packed.WriteString(os.Getenv(partVariable(i)))
 	}
 	words := unpackWords(packed.String())
-	if len(words) < 2 {
+	if len(words) < 4 {
 		return launch{}, false
 	}
-	l.path, l.argv = words[0], words[1:]
+	l.reporter.Control, l.reporter.Program, l.path, l.argv = words[0], words[1], words[2], words[3:]
 	l.env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, launchVariable) })
 	return l, true
 }

@@ -8,25 +8,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/podlease/podlease/internal/exec/guard"
-)
-
-// action is what an order asks of the keeper, besides its deadline.
-type action uint8
-
-const (
-	noAction action = iota
-	sendSignal
-	suspendJob // stop all processes, as Ctrl-Z does
-	resumeJob
+	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
 // order is a message from the guard. The keeper answers each order with its status.
-type order struct {
-	Deadline guard.Deadline
-	Action   action
-	Signal   int32
-}
+type order = stopping.Order
+
+// farewell is the guard's answer to the status Gone. No other order is without a schedule.
+var farewell order
 
 // status is a message from the keeper. It replaces the one before, so a lost one does no harm.
 type status struct {

@@ -6,6 +6,10 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
 // Signals says how the command gets its signals.
@@ -17,54 +21,24 @@ type Signals struct {
 	ToGroup bool
 }
 
-// signaller is the keeper's memory of signals.
+// signaller delivers signals to the processes of the command.
 type signaller struct {
 	Signals
 
 	bystander bystander
 	received  map[syscall.Signal]time.Duration // when the keeper itself last got each signal
-	waiting   []waitingSignal
 
-	asked       bool          // the command has got the stop signal or SIGTERM, or that signal waits
-	skipStop    bool          // the keeper has sent the stop signal that the guard is about to order
-	spreading   bool          // all processes have got SIGTERM, except those in withoutTERM
-	spreadAt    time.Duration // when the other processes get SIGTERM; 0 while the command's own one runs
-	withoutTERM []int         // the processes that spreadTERM has yet to signal
-}
-
-// waitingSignal is an order that waits for the bystander.
-type waitingSignal struct {
-	sig syscall.Signal
-	due time.Duration
+	spreading   bool  // all processes have got SIGTERM, except those in withoutTERM
+	withoutTERM []int // the processes that get it when their parent has exited
 }
 
 // receivedWithin is how long the guard may delay the order for a signal that all processes got.
 const receivedWithin = 2 * time.Second
 
-// order takes an order of the guard. SIGKILL and SIGCONT go to all processes at once.
-func (k *keeper) order(now time.Duration, sig syscall.Signal) {
-	switch {
-	case sig == syscall.SIGKILL, sig == syscall.SIGCONT:
-		k.signalAll(sig, sig)
-	case sig == k.Stop && k.skipStop:
-		k.skipStop = false
-	default:
-		k.enqueue(now, sig)
-	}
-}
-
-// enqueue lets a signal wait for the bystander, unless the command is short of time.
-func (k *keeper) enqueue(now time.Duration, sig syscall.Signal) {
-	k.asked = k.asked || sig == k.Stop || sig == syscall.SIGTERM
-	k.waiting = append(k.waiting, waitingSignal{sig, now + min(k.bystander.patience(), (k.deadline.Kill-now)/10)})
-}
-
-// passOn sends the signals that are due, unless the command already has them.
-func (k *keeper) passOn(now time.Duration) {
-	for ; len(k.waiting) > 0 && k.waiting[0].due <= now; k.waiting = k.waiting[1:] {
-		if sig := k.waiting[0].sig; !k.allGot(now, sig) {
-			k.signal(sig)
-		}
+// passOn sends a signal, unless the command already has it.
+func (k *keeper) passOn(sig syscall.Signal) {
+	if !k.allGot(boottime.Now(), sig) {
+		k.signal(sig)
 	}
 }
 
@@ -82,7 +56,6 @@ func (k *keeper) allGot(now time.Duration, sig syscall.Signal) bool {
 
 func (k *keeper) signal(sig syscall.Signal) {
 	switch {
-	case k.status.Exited && (sig == k.Stop || sig == syscall.SIGTERM): // spreadTERM asks the other processes
 	case k.status.Exited:
 		k.signalAll(sig, sig)
 	case !k.ToGroup:
@@ -92,15 +65,6 @@ func (k *keeper) signal(sig syscall.Signal) {
 	default:
 		_ = syscall.Kill(-int(k.status.PID), sig)
 	}
-}
-
-// askToExit sends no second signal, because some programs then exit without cleaning up.
-func (k *keeper) askToExit(now time.Duration) {
-	if !k.asked && !k.deadline.Asked {
-		k.enqueue(now, k.Stop)
-		k.skipStop = true
-	}
-	k.signalAll(syscall.SIGCONT, syscall.SIGCONT) // a stopped process cannot handle a signal
 }
 
 func (k *keeper) signalAll(toGroup, toOthers syscall.Signal) {
@@ -126,46 +90,43 @@ func (k *keeper) signalGroup(sig syscall.Signal) (others []int) {
 	return others
 }
 
-// mainIsOver reports whether the command's own process has exited, and the others are due. If a
-// supervisor has killed it, that supervisor may be about to signal them too.
-func (k *keeper) mainIsOver(now time.Duration) bool {
-	if k.status.Exited && k.spreadAt == 0 {
-		if k.spreadAt = now; k.status.Signalled {
-			k.spreadAt += k.bystander.patience()
-		}
+// signalRest sends SIGTERM, once, to the processes that have not got it. A parent such as tini
+// passes a signal on by itself, and one such as Celery lets its children finish. So they have waited
+// until now.
+func (k *keeper) signalRest() {
+	if k.status.Exited {
+		k.spreading = k.spreading || k.bystander.got(syscall.SIGTERM)
+		k.bystander.end()
 	}
-	if !k.status.Exited || now < k.spreadAt {
-		return false
-	}
-	k.spreading = k.spreading || k.bystander.got(syscall.SIGTERM)
-	k.bystander.end()
-	return true
-}
-
-// spreadTERM sends SIGTERM, once, to the processes that have not got it. A parent such as tini
-// passes a signal on by itself, and one such as Celery lets its children finish. So they wait until
-// it is urgent. After a SIGTERM to the command's group, another group waits only for its parent.
-func (k *keeper) spreadTERM(urgent bool) {
-	if urgent && !k.spreading {
+	if !k.spreading {
 		k.beginToSpread()
 	}
+	for _, pid := range k.withoutTERM {
+		_ = syscall.Kill(pid, syscall.SIGTERM)
+	}
+	k.withoutTERM = nil
+}
+
+// followOrphans sends SIGTERM to each group whose parent has exited, after a SIGTERM to the command's
+// own group. It returns when to look again, because the kernel does not report an adoption.
+func (k *keeper) followOrphans() time.Duration {
 	orphaned := map[int]bool{}
 	for _, pid := range k.withoutTERM {
 		if statusField(pid, "PPid") == strconv.Itoa(os.Getpid()) {
 			orphaned[groupOf(pid)] = true
 		}
 	}
-	var waiting []int
-	for _, pid := range k.withoutTERM {
-		switch group := groupOf(pid); {
-		case group < 0: // it has exited
-		case urgent || orphaned[group]:
+	k.withoutTERM = slices.DeleteFunc(k.withoutTERM, func(pid int) bool {
+		group := groupOf(pid) // negative after an exit
+		if orphaned[group] && group >= 0 {
 			_ = syscall.Kill(pid, syscall.SIGTERM)
-		default:
-			waiting = append(waiting, pid)
 		}
+		return group < 0 || orphaned[group]
+	})
+	if len(k.withoutTERM) == 0 {
+		return guard.Never
 	}
-	k.withoutTERM = waiting
+	return boottime.Now() + stopping.KillInterval
 }
 
 func (k *keeper) beginToSpread() {

@@ -12,6 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
 // How many checks in a row the keeper may miss. The guard counts checks and not time, so that its
@@ -37,7 +38,7 @@ type tree struct {
 	keeper     link[status, order]
 	keeperPID  int // 0 after the guard has reaped the keeper
 	unanswered int
-	deadline   guard.Deadline
+	standing   stopping.Order // the guard's last order, without its action
 	status     status
 	sent       map[syscall.Signal]time.Time // when the guard last ordered each signal
 	// foreign has the guard's descendants from before the start, such as the tee of a shell script.
@@ -69,31 +70,31 @@ func (t *tree) Result() (guard.Result, error) {
 	return guard.Result{Code: int(s.Code), Signalled: s.Signalled, Interrupted: s.Interrupted}, nil
 }
 
-// SetDeadline implements guard.ProcessTree.
-func (t *tree) SetDeadline(d guard.Deadline) {
+// Order implements guard.ProcessTree.
+func (t *tree) Order(o stopping.Order) {
 	t.command.locked(func() {
-		if boottime.Now() >= d.Refuse { // the kubelet does not probe a container that it stops, either
-			t.marker.remove()
+		t.standing = stopping.Order{Schedule: o.Schedule, Asked: o.Asked}
+		if o.Signal != 0 {
+			t.sent[syscall.Signal(o.Signal)] = time.Now()
 		}
-		if d != t.deadline {
-			t.deadline = d
-			t.order(noAction)
-		}
+		t.keeper.send(o)
+		t.endProbes()
 	})
 }
 
-// Signal implements guard.ProcessTree.
-func (t *tree) Signal(sig syscall.Signal) {
-	t.command.locked(func() {
-		t.sent[sig] = time.Now()
-		t.keeper.send(order{Deadline: t.deadline, Action: sendSignal, Signal: int32(sig)})
-	})
+// endProbes makes the probes of the container pass after the end of the term. The kubelet does not
+// probe a container that it stops, either.
+func (t *tree) endProbes() {
+	if boottime.Now() >= t.standing.Schedule.Refuse {
+		t.marker.remove()
+	}
 }
 
 // Kill implements guard.ProcessTree. It does not rely on the keeper.
 func (t *tree) Kill() (err error) {
-	t.Signal(syscall.SIGKILL)
 	t.command.locked(func() {
+		t.standing.Schedule.Kill = min(t.standing.Schedule.Kill, boottime.Now())
+		t.order(stopping.NoAction)
 		if t.status.PID == 0 { // a late keeper must not start the command
 			t.killKeeper()
 		}
@@ -102,7 +103,11 @@ func (t *tree) Kill() (err error) {
 	return err
 }
 
-func (t *tree) order(a action) { t.keeper.send(order{Deadline: t.deadline, Action: a}) }
+func (t *tree) order(a stopping.Action) {
+	o := t.standing
+	o.Action = a
+	t.keeper.send(o)
+}
 
 func (t *tree) group() int { return int(t.status.PID) }
 
@@ -131,6 +136,7 @@ func (t *tree) follow() {
 	for s := range t.keeper.messages {
 		t.command.locked(func() { t.update(s) })
 		if s.Gone {
+			t.keeper.send(farewell)
 			return
 		}
 	}
@@ -141,6 +147,7 @@ func (t *tree) follow() {
 func (t *tree) update(s status) {
 	before := t.status
 	t.status, t.unanswered = s, 0
+	t.endProbes()
 	select {
 	case <-t.main:
 	default:
@@ -198,7 +205,7 @@ func (t *tree) check() {
 	if t.unanswered > maxUnanswered || t.unanswered > maxUnansweredAtEnd && t.ended() {
 		t.killKeeper()
 	}
-	t.order(noAction)
+	t.order(stopping.NoAction)
 	if t.status.PID != 0 && !t.status.Exited {
 		t.warn(signalEach([]int{t.group()}, 0))
 	}
@@ -227,7 +234,7 @@ func (t *tree) killKeeper() {
 // killOrphans kills the processes of a dead keeper until none is left. One search can miss a
 // process while the kernel moves it to the guard, so two in a row must find none.
 func (t *tree) killOrphans() {
-	for empty := 0; empty < 2; time.Sleep(guard.KillInterval) {
+	for empty := 0; empty < 2; time.Sleep(stopping.KillInterval) {
 		empty++
 		t.command.locked(func() {
 			if orphans := t.orphans(); len(orphans) > 0 {

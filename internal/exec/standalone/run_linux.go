@@ -33,8 +33,9 @@ func (o *Options) openLease(log logr.Logger) (l guard.Leadership, end func(), er
 	if err != nil {
 		return nil, nil, err
 	}
-	candidate, err := election.New(locker, election.Config{
-		Lock: o.lease.Lock, Priority: o.priority,
+	own := guard.NewOwnCandidate(o.lease.StopBudget, boottime.Now)
+	own.Candidate, err = election.New(locker, election.Config{
+		Lock: o.lease.Lock, Priority: o.priority, Commands: own,
 		NativeSidecar: true, // the guard stops the candidate after the command has exited
 		Log:           log,
 	})
@@ -42,6 +43,5 @@ func (o *Options) openLease(log logr.Logger) (l guard.Leadership, end func(), er
 		locker.Close()
 		return nil, nil, &settings.Error{Text: err.Error()}
 	}
-	own := &guard.OwnCandidate{Candidate: candidate, StopBudget: o.lease.StopBudget, Clock: boottime.Now}
 	return own, locker.Close, nil
 }

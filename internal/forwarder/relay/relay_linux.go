@@ -181,15 +181,16 @@ func (r *Relay) servePorts() {
 // report answers an order, and reports the changes that the sidecar waits for.
 func (r *Relay) report(ordered bool) {
 	target := r.decision.Route.Target
-	passing, seeking := target.Opens(), false
+	var toApp, seeking bool
 	for _, p := range r.ports {
-		passing = passing || p.stats.ToApp > 0
+		toApp = toApp || p.stats.ToApp > 0
 		if p.stats.Waiting = p.waiting(); p.stats.Waiting > 0 {
 			r.lastClient = r.now
 			r.machine.Waits(r.now)
 			seeking = seeking || target == routing.Nowhere || target == routing.Peer && p.failure != nil
 		}
 	}
+	passing := r.decision.Passing(toApp)
 	if !ordered && passing == r.reported.Passing && seeking == r.reported.Seeking {
 		return
 	}

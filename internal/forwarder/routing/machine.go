@@ -55,6 +55,9 @@ type Decision struct {
 	Until time.Duration
 }
 
+// Passing is the forwarder's Report.Passing. open says that it has a connection to the app.
+func (d Decision) Passing(open bool) bool { return open || d.Route.Target.Opens() }
+
 // maxFinishWait bounds how long the open requests of an app that stops may delay a new connection.
 const maxFinishWait = 10 * time.Second
 

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -40,6 +41,8 @@ type Client struct {
 	HTTP Doer
 	// Command is the value of CommandHeader. Only podlease exec sets it.
 	Command string
+	// Start is the value of StartHeader, unless it is 0.
+	Start uint64
 	// Hook sets HookHeader.
 	Hook bool
 }
@@ -70,13 +73,23 @@ type Leadership struct {
 	Document
 	// StopBudget and GracePeriod are 0 if the reply lacks their headers.
 	StopBudget, GracePeriod time.Duration
-	// Forwards is the value of ForwardHeader.
-	Forwards bool
+	// Forwards, Permits and Deleted are the values of their headers.
+	Forwards, Permits, Deleted bool
 }
 
 // Leadership asks whether the sidecar is active.
 func (c Client) Leadership(ctx context.Context) (Leadership, error) {
-	body, header, err := c.read(ctx, http.MethodGet, "/v1/leadership", http.StatusOK)
+	return c.leadership(ctx, http.MethodGet, "/v1/leadership", http.StatusOK)
+}
+
+// Permit reports that the command of Start lives or is about to start. The sidecar does not release
+// its lease before it knows that this command has stopped, or before the deadline in its reply.
+func (c Client) Permit(ctx context.Context) (Leadership, error) {
+	return c.leadership(ctx, http.MethodPost, "/v1/command/running", http.StatusAccepted)
+}
+
+func (c Client) leadership(ctx context.Context, method, path string, want int) (Leadership, error) {
+	body, header, err := c.read(ctx, method, path, want)
 	if err != nil {
 		return Leadership{}, err
 	}
@@ -85,6 +98,7 @@ func (c Client) Leadership(ctx context.Context) (Leadership, error) {
 	grace, _ := time.ParseDuration(header.Get(GracePeriodHeader))
 	return Leadership{
 		Document: d, StopBudget: budget, GracePeriod: grace, Forwards: header.Get(ForwardHeader) == "true",
+		Permits: header.Get(PermitsHeader) == "true", Deleted: header.Get(DeletedHeader) == "true",
 	}, err
 }
 
@@ -182,6 +196,9 @@ func (c Client) send(ctx context.Context, method, path string, want ...int) (*ht
 	}
 	if c.Command != "" {
 		request.Header.Set(CommandHeader, c.Command)
+	}
+	if c.Start != 0 {
+		request.Header.Set(StartHeader, strconv.FormatUint(c.Start, 10))
 	}
 	if c.Hook {
 		request.Header.Set(HookHeader, "true")

@@ -9,7 +9,8 @@ const FencingTokenHeader = "Podlease-Fencing-Token"
 // being active, no other candidate can acquire the lease for that long.
 const StopBudgetHeader = "Podlease-Stop-Budget"
 
-// GracePeriodHeader carries the sidecar's --grace-period in every reply, such as 30s.
+// GracePeriodHeader carries the grace period in every reply, such as 30s: the sidecar's
+// --grace-period, or that of the Pod's deletion.
 const GracePeriodHeader = "Podlease-Grace-Period"
 
 // ForwardHeader is "true" in every reply of a sidecar that has a forwarder.
@@ -19,6 +20,16 @@ const ForwardHeader = "Podlease-Forward"
 // When its command has ended, the sidecar then knows whether the command of another one may still
 // run.
 const CommandHeader = "Podlease-Command"
+
+// StartHeader has the number of the command's start that a request of podlease exec is about. The
+// first start has the number 1.
+const StartHeader = "Podlease-Start"
+
+// PermitsHeader is "true" in every reply of a sidecar that grants permits to podlease exec.
+const PermitsHeader = "Podlease-Permits"
+
+// DeletedHeader is "true" in every reply after the sidecar's hook has announced the Pod's deletion.
+const DeletedHeader = "Podlease-Deleted"
 
 // HookHeader is "true" if the sidecar's own container in an injected Pod sends a request. Its preStop
 // hook does that when the Pod is deleted.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/forwarder/protocol"
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -22,6 +23,7 @@ import (
 type Candidate interface {
 	Leadership() election.Leadership
 	Changed() <-chan struct{}
+	GracePeriod() time.Duration
 }
 
 // Config has the settings of a Forwarder.
@@ -30,30 +32,22 @@ type Config struct {
 	Lock   string
 	Locker *redlock.Locker
 	PodIP  netip.Addr
-	// Grace is the Pod's grace period.
-	Grace time.Duration
 	// HasCommand reports whether a command runs under podlease exec.
 	HasCommand func() bool
-	// StepsDown says that the candidate steps down when its Pod is deleted, and that requests may finish.
-	StepsDown bool
-	// Probed makes the new connections of each term wait for Ready.
-	Probed bool
+	// StepsDown and Probed are as in Settings.
+	StepsDown, Probed bool
 }
 
 // Forwarder stands for the Pod's forwarder in the sidecar.
 type Forwarder struct {
-	cfg      Config
-	secret   string
-	interval time.Duration // between two orders if nothing changes
-	wake     chan struct{}
-	// Only Run uses these two.
-	directory   *directory
-	commandTerm string // the last term in which a command ran
+	cfg       Config
+	secret    string
+	wake      chan struct{}
+	directory *directory // only Run uses it
 
 	mu      sync.Mutex // never call the candidate while it is locked
-	permits permits
+	permits *Permits
 	orders  protocol.Mailbox[protocol.Order] // of the last connection
-	orderAt time.Duration                    // when the next order is due
 	// lingers makes Run watch the holder's address, and holderKnown is the result.
 	lingers, holderKnown bool
 }
@@ -64,35 +58,37 @@ var _ election.Forwarder = (*Forwarder)(nil)
 func New(cfg Config) *Forwarder {
 	opt := cfg.Locker.Options()
 	return &Forwarder{
-		cfg: cfg, interval: min(opt.RenewInterval/2, 500*time.Millisecond), wake: make(chan struct{}, 1),
-		directory: newDirectory(cfg.Locker, cfg.Lock),
-		permits:   permits{ttl: opt.TTL, stopBudget: opt.StopBudget, grace: cfg.Grace, probed: cfg.Probed},
-		secret:    rand.Text(), orders: protocol.NewMailbox[protocol.Order](),
+		cfg: cfg, wake: make(chan struct{}, 1), directory: newDirectory(cfg.Locker, cfg.Lock),
+		permits: NewPermits(Settings{
+			TTL: opt.TTL, RenewInterval: opt.RenewInterval, StopBudget: opt.StopBudget,
+			StepsDown: cfg.StepsDown, Probed: cfg.Probed,
+		}),
+		secret: rand.Text(), orders: protocol.NewMailbox[protocol.Order](),
 	}
 }
 
 // Ready lets new connections reach the app for the rest of this term.
-func (f *Forwarder) Ready(term string) { f.change(func() { f.permits.readyTerm = term }) }
+func (f *Forwarder) Ready(term string) { f.change(func() { f.permits.Ready(term) }) }
 
 // Passing implements election.Forwarder.
 func (f *Forwarder) Passing() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.permits.passing(boottime.Now())
+	return f.permits.Passing(boottime.Now())
 }
 
 // Obstacle implements election.Forwarder.
 func (f *Forwarder) Obstacle() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.permits.obstacle(boottime.Now())
+	return f.permits.Obstacle(boottime.Now())
 }
 
 // Report returns the forwarder's last report, and whether the forwarder still answers.
 func (f *Forwarder) Report() (report protocol.Report, up bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.permits.report, f.permits.connected && boottime.Now() < f.permits.heard+maxSilence
+	return f.permits.report, f.permits.connected && boottime.Now() < f.permits.heard+permits.MaxSilence
 }
 
 // holdInterval is how often Hold checks for open connections.
@@ -101,7 +97,7 @@ const holdInterval = 5 * time.Millisecond
 // Hold makes the new connections of this term wait, and returns when the app has no connection
 // through the forwarder. It gives up after the stop budget.
 func (f *Forwarder) Hold(ctx context.Context, term string) error {
-	f.change(func() { f.permits.hold(boottime.Now(), term) })
+	f.change(func() { f.permits.Hold(boottime.Now(), term) })
 	ctx, cancel := context.WithTimeout(ctx, f.permits.stopBudget)
 	defer cancel()
 	for !f.idle() {
@@ -117,7 +113,7 @@ func (f *Forwarder) Hold(ctx context.Context, term string) error {
 func (f *Forwarder) idle() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.permits.idle(boottime.Now())
+	return f.permits.Idle(boottime.Now())
 }
 
 const (
@@ -177,39 +173,35 @@ func (f *Forwarder) Run(ctx context.Context, ln net.Listener, candidate Candidat
 // candidate call Passing, so a release follows a report at once.
 func (f *Forwarder) update(candidate Candidate) time.Duration {
 	now := boottime.Now()
-	s, holder := f.state(candidate), f.directory.holder()
-	term, address := s.term(), ""
-	if term != "" { // also while requests finish, so that the forwarder sees the standbys' waiting clients
-		holder, address = protocol.Holder{}, formatHolder(protocol.Holder{IP: f.cfg.PodIP, Term: term, Secret: f.secret})
-	}
+	facts := f.facts(candidate)
 	f.mu.Lock()
-	order, orders, seeking := f.permits.sent, f.orders, f.permits.report.Seeking || f.lingers
-	due := f.permits.changed(now, s) || now >= f.orderAt || order.Holder != holder
-	if due {
-		order, f.orderAt = f.permits.order(now, s, holder), now+f.interval
-	}
-	wait := f.orderAt - now
-	f.holderKnown = holder.IP.IsValid() && holder.IP != f.cfg.PodIP
+	u := f.permits.Update(now, facts)
+	orders, seeking := f.orders, f.permits.report.Seeking || f.lingers
+	f.holderKnown = u.Term == "" && facts.Other.IP.IsValid() && facts.Other.IP != f.cfg.PodIP
 	f.mu.Unlock()
-	if term != "" {
-		order.Permit.Secret, order.Former = f.secret, f.directory.former
+	var address string
+	if u.Term != "" { // also while requests finish, so that the forwarder sees the standbys' waiting clients
+		address = formatHolder(protocol.Holder{IP: f.cfg.PodIP, Term: u.Term, Secret: f.secret})
+		u.Order.Permit.Secret, u.Order.Former = f.secret, f.directory.former
 	}
-	// The candidate may have released the lease before the permit was recorded. Now it no longer can.
-	if due {
-		if again := f.state(candidate); again.term() == term && again.Active() == s.Active() {
-			orders.Put(order)
-		}
+	if u.Due && f.stands(u, f.facts(candidate)) {
+		orders.Put(u.Order)
 	}
 	f.directory.publish(address)
-	return min(wait, f.directory.refresh(now, seeking))
+	return min(u.Next-now, f.directory.refresh(now, seeking))
 }
 
-func (f *Forwarder) state(candidate Candidate) state {
-	l := candidate.Leadership()
-	if f.cfg.HasCommand() {
-		f.commandTerm = l.Term
+func (f *Forwarder) facts(candidate Candidate) Facts {
+	return Facts{
+		Leadership: candidate.Leadership(), HasCommand: f.cfg.HasCommand(),
+		Grace: candidate.GracePeriod(), Other: f.directory.holder(),
 	}
-	return state{l, l.Term == f.commandTerm || l.Draining || l.Retired && f.cfg.StepsDown}
+}
+
+func (f *Forwarder) stands(u Update, later Facts) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.permits.Stands(u, later)
 }
 
 // serve serves one forwarder at a time.
@@ -225,13 +217,13 @@ func (f *Forwarder) serve(ctx context.Context, ln net.Listener) {
 		}
 		orders := protocol.NewMailbox[protocol.Order]()
 		f.change(func() {
-			f.permits.connect()
-			f.orders, f.orderAt = orders, 0
+			f.permits.Connect()
+			f.orders = orders
 		})
 		protocol.Exchange(ctx, conn, orders, func(report protocol.Report) {
-			f.change(func() { f.permits.receive(boottime.Now(), report) })
+			f.change(func() { f.permits.Receive(boottime.Now(), report) })
 		})
-		f.change(f.permits.disconnect)
+		f.change(f.permits.Disconnect)
 	}
 }
 

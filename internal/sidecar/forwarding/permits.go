@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/forwarder/protocol"
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -11,16 +12,14 @@ const (
 	// minBudget is the least time that the forwarder gets for stopping. With a shorter stop budget, it
 	// begins to stop while the candidate is still active.
 	minBudget = 100 * time.Millisecond
-	// maxSilence is how long the forwarder of a standby may not answer. That of a holder has at least
-	// a TTL, so neither a restart nor a lack of CPU ends a term.
-	maxSilence = 3 * time.Second
 )
 
-// permits decides what the forwarder may do, and knows what it may still be doing (rule 22 of
+// Permits decides what the forwarder may do, and knows what it may still be doing (rule 22 of
 // docs/architecture.md). It has no clock and no goroutine.
-type permits struct {
+type Permits struct {
 	ttl, stopBudget, grace time.Duration
-	probed                 bool
+	interval               time.Duration // between two orders if nothing changes
+	stepsDown, probed      bool
 
 	sent      protocol.Order  // the last order
 	report    protocol.Report // the last report
@@ -35,10 +34,86 @@ type permits struct {
 	readyTerm string // the last term in which the app has been ready
 	heldTerm  string // the term in which new connections wait, or empty
 	heldUntil time.Duration
+
+	commandTerm string        // the last term in which a command ran
+	orderAt     time.Duration // when the next order is due
 }
 
-// hold makes the new connections of a term wait, also after a drain and a resume (rule 25).
-func (p *permits) hold(now time.Duration, term string) {
+// Settings configure Permits.
+type Settings struct {
+	TTL, RenewInterval, StopBudget time.Duration
+	// StepsDown says that the candidate steps down when its Pod is deleted, and that requests may finish.
+	StepsDown bool
+	// Probed makes the new connections of each term wait for Ready.
+	Probed bool
+}
+
+// NewPermits returns the permits of a sidecar that has just started.
+func NewPermits(s Settings) *Permits {
+	return &Permits{
+		ttl: s.TTL, stopBudget: s.StopBudget, interval: min(s.RenewInterval/2, 500*time.Millisecond),
+		stepsDown: s.StepsDown, probed: s.Probed,
+	}
+}
+
+// Facts are what the sidecar knows at one time.
+type Facts struct {
+	election.Leadership
+	// HasCommand says that a command runs under podlease exec.
+	HasCommand bool
+	Grace      time.Duration
+	// Other is the last holder that the nodes have named.
+	Other protocol.Holder
+}
+
+// Update is a decision of Permits.
+type Update struct {
+	// Term is the term that has a permit, or empty.
+	Term string
+	// Order is the present order. If it is Due, the caller reads the facts again, and sends it if it
+	// Stands.
+	Order protocol.Order
+	Due   bool
+	// Next is when to decide again if nothing changes.
+	Next time.Duration
+
+	active bool
+}
+
+// Update decides on the next order, and remembers its permit. The caller has read the facts after
+// the time now.
+func (p *Permits) Update(now time.Duration, f Facts) Update {
+	s, holder := p.state(f), f.Other
+	if s.term() != "" {
+		holder = protocol.Holder{}
+	}
+	due := p.changed(now, s) || now >= p.orderAt || p.sent.Holder != holder || p.grace != f.Grace
+	if p.grace = f.Grace; due {
+		p.order(now, s, holder)
+		p.orderAt = now + p.interval
+	}
+	return Update{Term: s.term(), Order: p.sent, Due: due, Next: p.orderAt, active: s.Active()}
+}
+
+// Stands reports whether the order of an update may be sent. The candidate may have released the
+// lease before the permit was recorded. From then on it cannot, so later facts show that.
+func (p *Permits) Stands(u Update, later Facts) bool {
+	s := p.state(later)
+	return s.term() == u.Term && s.Active() == u.active
+}
+
+func (p *Permits) state(f Facts) state {
+	if f.HasCommand {
+		p.commandTerm = f.Term
+	}
+	return state{f.Leadership, f.Term == p.commandTerm || f.Draining || f.Retired && p.stepsDown}
+}
+
+// Ready lets new connections reach the app for the rest of this term.
+func (p *Permits) Ready(term string) { p.readyTerm = term }
+
+// Hold makes the new connections of a term wait, also after a drain and a resume (rule 25).
+func (p *Permits) Hold(now time.Duration, term string) {
 	if present := p.sent.Permit.Term; present == "" || present == term {
 		p.heldTerm, p.heldUntil = term, now+p.stopBudget
 	}
@@ -62,13 +137,13 @@ func (s state) term() string {
 
 // endHold ends a hold whose time has passed. An app may outlive its signal, as a JVM outlives
 // SIGQUIT, so a hold lasts for the rest of the term only if the Pod is about to end.
-func (p *permits) endHold(now time.Duration, s state) {
+func (p *Permits) endHold(now time.Duration, s state) {
 	if now >= p.heldUntil && !s.Retired {
 		p.heldTerm = ""
 	}
 }
 
-func (p *permits) stage(s state) protocol.Stage {
+func (p *Permits) stage(s state) protocol.Stage {
 	switch {
 	case s.term() == "":
 		return protocol.Serving // as in a zero permit
@@ -85,14 +160,16 @@ func (p *permits) stage(s state) protocol.Stage {
 }
 
 // changed reports whether the forwarder needs a new permit at once.
-func (p *permits) changed(now time.Duration, s state) bool {
+func (p *Permits) changed(now time.Duration, s state) bool {
 	p.endHold(now, s)
 	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s)
 }
 
-func (p *permits) connect() { p.connected = true }
+// Connect records that a forwarder has connected. It gets an order at once.
+func (p *Permits) Connect() { p.connected, p.orderAt = true, 0 }
 
-func (p *permits) disconnect() {
+// Disconnect records the end of that connection, which confirms nothing.
+func (p *Permits) Disconnect() {
 	p.connected, p.confirmed, p.report = false, false, protocol.Report{}
 	p.granted, p.grantedUntil, p.earlierUntil = 0, 0, max(p.earlierUntil, p.grantedUntil)
 }
@@ -101,7 +178,7 @@ func (p *permits) disconnect() {
 //
 // The number of an order comes from the clock, so a report for the sidecar's previous process
 // confirms nothing.
-func (p *permits) order(now time.Duration, s state, holder protocol.Holder) protocol.Order {
+func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) protocol.Order {
 	last, term := p.sent.Permit, s.term()
 	// A longer permit for a silent forwarder would only delay the hand-over.
 	silent := term != "" && term == last.Term && p.report.Order < p.granted
@@ -129,30 +206,31 @@ func (p *permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	return p.sent
 }
 
-func (p *permits) receive(now time.Duration, report protocol.Report) {
+// Receive records a report of the forwarder.
+func (p *Permits) Receive(now time.Duration, report protocol.Report) {
 	p.report, p.heard = report, now
 	if !report.Passing && report.Order >= p.granted {
 		p.grantedUntil, p.confirmed = 0, p.granted != 0 // before a permit, the report may be from an earlier link
 	}
 }
 
-// passing reports whether a forwarder may still pass bytes to the app.
-func (p *permits) passing(now time.Duration) bool { return now < max(p.grantedUntil, p.earlierUntil) }
+// Passing reports whether a forwarder may still pass bytes to the app.
+func (p *Permits) Passing(now time.Duration) bool { return now < max(p.grantedUntil, p.earlierUntil) }
 
-// idle reports whether the app has no connection through the forwarder, not even under a permit of
+// Idle reports whether the app has no connection through the forwarder, not even under a permit of
 // the sidecar's previous process.
-func (p *permits) idle(now time.Duration) bool {
-	return !p.passing(now) && p.heard != 0 && !p.report.Passing
+func (p *Permits) Idle(now time.Duration) bool {
+	return !p.Passing(now) && p.heard != 0 && !p.report.Passing
 }
 
-// obstacle says why the candidate must leave the lease to others. It is empty if there is no reason.
-func (p *permits) obstacle(now time.Duration) string {
+// Obstacle says why the candidate must leave the lease to others. It is empty if there is no reason.
+func (p *Permits) Obstacle(now time.Duration) string {
 	switch active := p.sent.Permit.Term != ""; {
-	case active && now < p.heard+max(p.ttl, maxSilence):
+	case active && now < p.heard+permits.Patience(p.ttl):
 		return ""
 	case !p.connected || p.heard == 0:
 		return "no forwarder is connected: see the log of its container"
-	case now >= p.heard+maxSilence:
+	case now >= p.heard+permits.MaxSilence:
 		return "the forwarder does not answer: it is frozen, or has too little CPU"
 	}
 	return ""

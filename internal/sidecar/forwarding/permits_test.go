@@ -19,10 +19,10 @@ var (
 )
 
 // granted returns the permits of a holder whose forwarder has confirmed a permit until 10 s.
-func granted() *permits {
-	p := &permits{ttl: 10 * s, stopBudget: 2 * s, probed: true, readyTerm: "term"}
-	p.connect()
-	p.receive(s, protocol.Report{Order: p.order(s, active, protocol.Holder{}).Number, Passing: true})
+func granted() *Permits {
+	p := &Permits{ttl: 10 * s, stopBudget: 2 * s, probed: true, readyTerm: "term"}
+	p.Connect()
+	p.Receive(s, protocol.Report{Order: p.order(s, active, protocol.Holder{}).Number, Passing: true})
 	return p
 }
 
@@ -30,7 +30,7 @@ func granted() *permits {
 func TestTheSidecarNeverTakesAPassingForwarderForStopped(t *testing.T) {
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		p := &permits{stopBudget: time.Duration(random.IntN(3)) * s, connected: true}
+		p := &Permits{stopBudget: time.Duration(random.IntN(3)) * s, connected: true}
 		forwarder := routing.New(netip.IPv6Loopback(), 3*s)
 		var orders []protocol.Order
 		var reports []protocol.Report
@@ -39,20 +39,20 @@ func TestTheSidecarNeverTakesAPassingForwarderForStopped(t *testing.T) {
 		for now := s; now < 100*s; now += time.Duration(random.Int64N(int64(s / 2))) {
 			d := forwarder.Decide(now)
 			open = d.OpenTerm != "" && (open && random.IntN(50) > 0 || d.Route.Target == routing.App)
-			if open && !p.passing(now) {
+			if open && !p.Passing(now) {
 				t.Fatalf("seed %d, at %v: the forwarder passes bytes, and the sidecar may release", seed, now)
 			}
 			switch n := random.IntN(24); {
 			case n == 0:
-				p.disconnect()
-				p.connect()
+				p.Disconnect()
+				p.Connect()
 			case n < 8:
 				next := [...]state{active, active, finishing, finishing, finishing, finishing, {}}[n-1]
 				orders = append(orders, p.order(now, next, protocol.Holder{}))
 			case n < 13:
 				reports = append(reports, protocol.Report{Order: applied, Passing: open || d.Route.Target.Opens()})
 			case n < 18 && len(reports) > 0:
-				p.receive(now, reports[0])
+				p.Receive(now, reports[0])
 				reports = reports[1:]
 			case len(orders) > 0:
 				forwarder.Apply(now, orders[0])
@@ -73,16 +73,16 @@ func TestRequestsFinishOnlyInAnAppThatWasToldToStop(t *testing.T) {
 	if got := p.order(2*s, finishing, protocol.Holder{}).Permit; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	p.receive(2*s, protocol.Report{Order: p.sent.Number})
-	if p.order(3*s, finishing, protocol.Holder{}); p.passing(3 * s) {
+	p.Receive(2*s, protocol.Report{Order: p.sent.Number})
+	if p.order(3*s, finishing, protocol.Holder{}); p.Passing(3 * s) {
 		t.Error("the release waits again, although the forwarder has confirmed its stop")
 	}
 }
 
 func TestAConfirmationAllowsTheReleaseAtOnce(t *testing.T) {
 	p := granted()
-	p.receive(2*s, protocol.Report{Order: p.order(2*s, state{}, protocol.Holder{}).Number})
-	if p.passing(2 * s) {
+	p.Receive(2*s, protocol.Report{Order: p.order(2*s, state{}, protocol.Holder{}).Number})
+	if p.Passing(2 * s) {
 		t.Error("the release waits, although the forwarder has confirmed its stop")
 	}
 }
@@ -92,17 +92,17 @@ func TestASilentForwarderGetsNoLongerPermit(t *testing.T) {
 	for now := 2 * s; now < 11*s; now += s {
 		p.order(now, active, protocol.Holder{})
 	}
-	if !p.passing(11*s-1) || p.passing(11*s) {
+	if !p.Passing(11*s-1) || p.Passing(11*s) {
 		t.Errorf("the release waits until %v, want the deadline of the first unanswered permit, 11s", p.grantedUntil)
 	}
 }
 
 func TestOnlyAHolderToleratesALongSilence(t *testing.T) {
 	holder, restarting, standby := granted(), granted(), granted()
-	restarting.disconnect()
+	restarting.Disconnect()
 	standby.order(s, state{}, protocol.Holder{})
-	for p, limit := range map[*permits]time.Duration{holder: 11 * s, restarting: 11 * s, standby: 4 * s} {
-		if before, then := p.obstacle(limit-1), p.obstacle(limit); before != "" || then == "" {
+	for p, limit := range map[*Permits]time.Duration{holder: 11 * s, restarting: 11 * s, standby: 4 * s} {
+		if before, then := p.Obstacle(limit-1), p.Obstacle(limit); before != "" || then == "" {
 			t.Errorf("%+v: obstacles %q and %q, want the first one at %v", p, before, then, limit)
 		}
 	}
@@ -125,14 +125,14 @@ func TestAHoldOutlastsTheStopBudgetOnlyInAPodThatEnds(t *testing.T) {
 		"a new term begins": {{2 * s, active, protocol.Signalled}, {3 * s, nextTerm, protocol.Starting}},
 	} {
 		p := granted()
-		p.hold(2*s, "term")
-		p.hold(2*s, "earlier")
+		p.Hold(2*s, "term")
+		p.Hold(2*s, "earlier")
 		for _, step := range steps {
 			order := p.order(step.at, step.l, protocol.Holder{})
 			if order.Permit.Stage != step.want {
 				t.Errorf("%s: at %v: stage %d, want %d", name, step.at, order.Permit.Stage, step.want)
 			}
-			p.receive(step.at, protocol.Report{Order: order.Number})
+			p.Receive(step.at, protocol.Report{Order: order.Number})
 		}
 	}
 }
@@ -140,22 +140,30 @@ func TestAHoldOutlastsTheStopBudgetOnlyInAPodThatEnds(t *testing.T) {
 func TestAHoldDuringADrainOutlastsTheResume(t *testing.T) {
 	p, draining := granted(), state{Leadership: election.Leadership{Term: active.Term}}
 	p.order(2*s, draining, protocol.Holder{})
-	p.hold(2*s, active.Term)
+	p.Hold(2*s, active.Term)
 	if p.changed(2*s, draining) || p.order(3*s, active, protocol.Holder{}).Permit.Stage != protocol.Signalled {
 		t.Errorf("%+v: want a hold from the resume on, because the command still gets its signal", p)
 	}
 }
 
 func TestARestartedSidecarWaitsForTheConnectionsOfItsFormerTerm(t *testing.T) {
-	p := &permits{}
-	p.connect()
-	if p.idle(s) {
+	p := &Permits{}
+	p.Connect()
+	if p.Idle(s) {
 		t.Error("idle before the forwarder's first report")
 	}
 	for _, passing := range []bool{true, false} {
-		p.receive(s, protocol.Report{Order: p.order(s, state{}, protocol.Holder{}).Number, Passing: passing})
-		if p.idle(s) == passing {
+		p.Receive(s, protocol.Report{Order: p.order(s, state{}, protocol.Holder{}).Number, Passing: passing})
+		if p.Idle(s) == passing {
 			t.Errorf("idle is %t, and so is the forwarder's report Passing", passing)
 		}
+	}
+}
+
+func TestTheForwarderGetsANewGracePeriodAtOnce(t *testing.T) {
+	p := NewPermits(Settings{TTL: 10 * s, RenewInterval: 2 * s})
+	p.Update(s, Facts{Grace: 30 * s})
+	if u := p.Update(s, Facts{Grace: 600 * s}); !u.Due || u.Order.Grace != 600*s {
+		t.Errorf("got %+v, want an order with the grace period of the deletion", u)
 	}
 }

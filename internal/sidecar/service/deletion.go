@@ -2,17 +2,18 @@ package service
 
 import "context"
 
-// followDeletion gives the candidate the real grace period of a deleted Pod. It matters only if the
-// app has a preStop hook, which may fill that period.
+// followDeletion gives the candidate the real grace period of a deleted Pod. It matters to an app
+// with a preStop hook, which may fill that period, and to a command and a forwarder, which finish
+// their work within it.
 func (s *sidecar) followDeletion(ctx context.Context) {
-	if s.kubernetes == nil || !s.opt.PreStop || s.opt.GracePeriod == 0 {
+	if s.kubernetes == nil || s.opt.GracePeriod == 0 {
 		return
 	}
 	for known := false; ; {
 		changed := s.candidate.Changed()
 		l := s.candidate.Leadership()
 		deleted := l.Retired || l.Draining
-		if deleted && !known && l.Term != "" {
+		if deleted && !known && (l.Term != "" || s.opt.Forward) {
 			s.readGrace(ctx)
 		}
 		known = deleted

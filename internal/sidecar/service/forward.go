@@ -20,7 +20,7 @@ func (s *sidecar) listenForForwarder(ctx context.Context) (err error) {
 		return fmt.Errorf("--forward: %w: choose another --control-listen", err)
 	}
 	s.forwarder = forwarding.New(forwarding.Config{
-		Lock: s.opt.Lease.Lock, Locker: s.locker, PodIP: s.opt.PodIP, Grace: s.opt.GracePeriod,
+		Lock: s.opt.Lease.Lock, Locker: s.locker, PodIP: s.opt.PodIP,
 		HasCommand: s.command.Live, StepsDown: s.opt.OnRetire != config.OnRetireStay, Probed: s.opt.AppProbe != nil,
 	})
 	s.metrics.WatchForwarder(s.forwarder.Report)

@@ -34,9 +34,9 @@ type sidecar struct {
 
 	metrics    *statusapi.Metrics
 	detector   *lossDetector
-	app        *workload.Health // nil without --app-health
-	command    workload.Command // the app under podlease exec
-	kubernetes *kubernetes      // nil if the role is not published
+	app        *workload.Health  // nil without --app-health
+	command    *workload.Command // the app under podlease exec
+	kubernetes *kubernetes       // nil if the role is not published
 	locker     *redlock.Locker
 	candidate  *election.Candidate
 	standing   *standing.Driver      // nil if there are neither annotations nor probes
@@ -51,7 +51,7 @@ func Run(ctx context.Context, opt *config.Config, build statusapi.Build, stderr 
 	stderr.ReportTo(log)
 	slog.SetDefault(slog.New(logr.ToSlogHandler(log))) // net/http would write to standard error itself
 	s := &sidecar{
-		opt: opt, log: log,
+		opt: opt, log: log, command: workload.NewCommand(opt.Lease.TTL),
 		metrics: statusapi.NewMetrics(build), detector: newLossDetector(opt.Lease.StopBudget),
 	}
 	s.metrics.CountDroppedLines(stderr.Dropped)
@@ -111,12 +111,12 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		NativeSidecar: s.opt.NativeSidecar && !s.opt.RequireCommand, DrainTimeout: s.opt.DrainTimeout,
 		GracePeriod: s.opt.GracePeriod, PreStop: s.opt.PreStop,
 		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.metrics.ObserveDemotion,
-		Commands: &s.command, Log: s.log, WaitForEligible: s.opt.OnIneligible == annotations.OnIneligibleWait,
+		Commands: s.command, Log: s.log, WaitForEligible: s.opt.OnIneligible == annotations.OnIneligibleWait,
 		Restart: newRestart(s.opt, s.log),
 	}
 	switch {
 	case s.opt.RequireCommand:
-		cfg.Workload = &s.command
+		cfg.Workload = s.command
 	case s.app != nil:
 		cfg.Workload = s.app
 	}
@@ -215,12 +215,13 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 		}
 	}
 	readOnly := statusapi.NewHandler(s.candidate, s.metrics)
-	control := readOnly.NoteQuestions(statusapi.NewControlHandler(s.candidate, s.candidate, &s.command))
-	status := readOnly.NoteQuestions(statusapi.WithElector(readOnly, s.candidate, s.name()))
-	status = statusapi.WithGracePeriod(statusapi.WithStopBudget(status, s.opt.Lease.StopBudget), s.opt.GracePeriod)
-	if s.forwarder != nil {
-		status = statusapi.WithForwarder(status)
+	verbs := statusapi.NewControlHandler(s.candidate, s.candidate, s.command)
+	pod := statusapi.Pod{
+		StopBudget: s.opt.Lease.StopBudget, Forwards: s.forwarder != nil,
+		GracePeriod: s.candidate.GracePeriod, Deleting: verbs.Deleting,
 	}
+	control := statusapi.WithPod(readOnly.NoteQuestions(verbs), pod)
+	status := statusapi.WithPod(readOnly.NoteQuestions(statusapi.WithElector(readOnly, s.candidate, s.name())), pod)
 	helpers.Go(func() { web(s.status, status) })
 	helpers.Go(func() { web(s.control, control) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })

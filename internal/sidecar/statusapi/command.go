@@ -7,8 +7,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 // connect keeps the request of a podlease exec open for as long as that program runs.
@@ -26,10 +28,61 @@ func connect(w http.ResponseWriter, r *http.Request, commands Commands) {
 	keepOpen(w, r)
 }
 
-// commandRuns keeps a request open for as long as a process of the command lives. It counts the
-// command before it checks the term, so the candidate cannot release the lease between both.
-func (c *control) commandRuns(w http.ResponseWriter, r *http.Request, commands Commands) {
-	end, ok := commands.Begin(r.Header.Get(sidecarclient.CommandHeader))
+// startOf returns the start of the command that a request is about. Its number is 0 if the request
+// is from a user, or from a podlease exec without permits.
+func startOf(r *http.Request) permits.Start {
+	number, _ := strconv.ParseUint(r.Header.Get(sidecarclient.StartHeader), 10, 64)
+	return permits.Start{Program: r.Header.Get(sidecarclient.CommandHeader), Number: number}
+}
+
+// commandRuns grants a permit, or records that the command is gone (rule 26 of
+// docs/architecture.md). It records the permit before it reads the state, so the candidate cannot
+// release the lease between both.
+func (c *Control) commandRuns(w http.ResponseWriter, r *http.Request, commands Commands) {
+	start := startOf(r)
+	switch {
+	case start.Number == 0:
+		c.holdCommand(w, r, commands)
+	case r.URL.Query().Get("gone") == "true":
+		commands.Confirm(start)
+		c.answer(w, nil)
+	case c.grant(commands, start):
+		c.answer(w, nil)
+	default:
+		tooManyCommands(w)
+	}
+}
+
+func (c *Control) grant(commands Commands, start permits.Start) bool {
+	c.reports.Lock()
+	defer c.reports.Unlock()
+	return commands.Grant(start)
+}
+
+// reportEnd confirms the end of a command, and calls the verb with whether another one may run.
+func (c *Control) reportEnd(r *http.Request, commands Commands, verb func(othersRun bool) error) error {
+	c.reports.Lock()
+	defer c.reports.Unlock()
+	start := startOf(r)
+	if start.Number != 0 {
+		commands.Confirm(start)
+	}
+	return verb(commands.OthersRun(start.Program))
+}
+
+func (c *Control) stopped(r *http.Request, verbs Verbs, commands Commands) error {
+	return c.reportEnd(r, commands, func(othersRun bool) error {
+		if othersRun {
+			return &election.RefusedError{Reason: "another podlease exec may run a command: a hand-over takes the stop budget"}
+		}
+		return verbs.Stopped()
+	})
+}
+
+// holdCommand serves a podlease exec without permits. It keeps the request open for as long as a
+// process of the command lives.
+func (c *Control) holdCommand(w http.ResponseWriter, r *http.Request, commands Commands) {
+	end, ok := commands.Hold(r.Header.Get(sidecarclient.CommandHeader))
 	if !ok {
 		tooManyCommands(w)
 		return
@@ -42,7 +95,7 @@ func (c *control) commandRuns(w http.ResponseWriter, r *http.Request, commands C
 	keepOpen(w, r)
 }
 
-func (c *control) commandStops(w http.ResponseWriter, r *http.Request, commands Commands) {
+func (c *Control) commandStops(w http.ResponseWriter, r *http.Request, commands Commands) {
 	term := r.URL.Query().Get("term")
 	if term == "" {
 		writeProblem(w, http.StatusBadRequest, badParameter("term", term, "the term of the command").Error())
@@ -65,17 +118,17 @@ func keepOpen(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (c *control) commandEnded(w http.ResponseWriter, r *http.Request, verbs Verbs, commands Commands) {
+func (c *Control) commandEnded(w http.ResponseWriter, r *http.Request, verbs Verbs, commands Commands) {
 	failed, err := strconv.ParseBool(r.URL.Query().Get("failed"))
 	if err != nil {
 		text := fmt.Sprintf("query %q is not allowed: want failed=true or failed=false", r.URL.RawQuery)
 		writeProblem(w, http.StatusBadRequest, text)
 		return
 	}
-	c.answer(w, verbs.CommandEnded(failed, commands.OthersRun(r.Header.Get(sidecarclient.CommandHeader))))
+	c.answer(w, c.reportEnd(r, commands, func(othersRun bool) error { return verbs.CommandEnded(failed, othersRun) }))
 }
 
-func (c *control) commandProbed(w http.ResponseWriter, r *http.Request, commands Commands) {
+func (c *Control) commandProbed(w http.ResponseWriter, r *http.Request, commands Commands) {
 	passed, passedErr := strconv.ParseBool(r.URL.Query().Get("passed"))
 	age, ageErr := time.ParseDuration(r.URL.Query().Get("age"))
 	if passedErr != nil || ageErr != nil || age < 0 {
@@ -89,7 +142,7 @@ func (c *control) commandProbed(w http.ResponseWriter, r *http.Request, commands
 	c.answer(w, nil)
 }
 
-func (c *control) commandStarted(w http.ResponseWriter, r *http.Request, commands Commands) {
+func (c *Control) commandStarted(w http.ResponseWriter, r *http.Request, commands Commands) {
 	container, kind := r.URL.Query().Get("container"), cmp.Or(probe.Kind(r.URL.Query().Get("kind")), probe.Startup)
 	if !commands.Started(container, kind) {
 		writeProblem(w, http.StatusConflict, fmt.Sprintf("container %q has passed no %q probe in this term", container, kind))

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
@@ -42,34 +43,34 @@ var controlPaths = []string{
 	"/v1/drain", "/v1/pause", "/v1/resume", "/v1/retire", "/v1/step-down", "/v1/stopped",
 }
 
-type control struct {
+// Control is the handler of a candidate's control endpoints.
+type Control struct {
 	leadership func() election.Leadership
 	routes     map[string]http.HandlerFunc
 	origin     *http.CrossOriginProtection
 
-	mu       sync.Mutex
-	deleting bool // the hook has announced the deletion of the Pod
+	// reports keeps a permit from being granted while the candidate learns that no command runs.
+	reports sync.Mutex
+
+	mu       sync.Mutex // orders the changes of deleting with their verbs
+	deleting atomic.Bool
 }
+
+// Deleting reports whether the hook has announced the deletion of the Pod.
+func (c *Control) Deleting() bool { return c.deleting.Load() }
 
 // NewControlHandler returns the handler of a candidate's control endpoints. It authenticates no
 // client, so serve it on a loopback address only (see ListenLoopback). It refuses requests from
 // web pages, and requests that reach loopback under another host name.
-func NewControlHandler(source Source, verbs Verbs, commands Commands) http.Handler {
-	c := &control{leadership: source.Leadership, origin: http.NewCrossOriginProtection()}
+func NewControlHandler(source Source, verbs Verbs, commands Commands) *Control {
+	c := &Control{leadership: source.Leadership, origin: http.NewCrossOriginProtection()}
 	c.routes = map[string]http.HandlerFunc{
 		"/v1/drain":  c.withOwner(verbs.Drain, true),
 		"/v1/pause":  c.withoutQuery(verbs.Pause),
 		"/v1/resume": c.withOwner(verbs.Resume, false),
 		"/v1/retire": c.withOwner(verbs.Retire, true),
 		"/v1/stopped": func(w http.ResponseWriter, r *http.Request) {
-			c.withoutQuery(func() error {
-				if commands.OthersRun(r.Header.Get(sidecarclient.CommandHeader)) {
-					return &election.RefusedError{
-						Reason: "another podlease exec may run a command: a hand-over takes the stop budget",
-					}
-				}
-				return verbs.Stopped()
-			})(w, r)
+			c.withoutQuery(func() error { return c.stopped(r, verbs, commands) })(w, r)
 		},
 		"/v1/command": func(w http.ResponseWriter, r *http.Request) { connect(w, r, commands) },
 		"/v1/command/alive": func(w http.ResponseWriter, r *http.Request) {
@@ -91,7 +92,7 @@ func NewControlHandler(source Source, verbs Verbs, commands Commands) http.Handl
 }
 
 // ServeHTTP implements http.Handler.
-func (c *control) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *Control) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := c.origin.Check(r); err != nil || r.Header.Get("Origin") != "" {
 		writeProblem(w, http.StatusForbidden, "requests from web pages are not allowed")
 		return
@@ -104,7 +105,7 @@ func (c *control) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serve(w, r, c.routes, http.MethodPost)
 }
 
-func (c *control) withoutQuery(verb func() error) http.HandlerFunc {
+func (c *Control) withoutQuery(verb func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.RawQuery != "" {
 			text := fmt.Sprintf("query %q is not allowed: want none", r.URL.RawQuery)
@@ -117,15 +118,15 @@ func (c *control) withoutQuery(verb func() error) http.HandlerFunc {
 
 // withOwner handles a verb that announces the Pod's deletion, or one that revokes it. Only the
 // hook's container may revoke what the hook has announced.
-func (c *control) withOwner(verb func() error, announces bool) http.HandlerFunc {
+func (c *Control) withOwner(verb func() error, announces bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c.withoutQuery(func() error {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			switch {
 			case r.Header.Get(sidecarclient.HookHeader) == "true":
-				c.deleting = announces
-			case c.deleting && !announces:
+				c.deleting.Store(announces)
+			case c.Deleting() && !announces:
 				return &election.RefusedError{Reason: "cannot resume: the Pod is being deleted: " +
 					"if it is not, run podlease-sidecar resume in the sidecar's container"}
 			}
@@ -134,7 +135,7 @@ func (c *control) withOwner(verb func() error, announces bool) http.HandlerFunc 
 	}
 }
 
-func (c *control) stepDown(w http.ResponseWriter, r *http.Request, verbs Verbs) {
+func (c *Control) stepDown(w http.ResponseWriter, r *http.Request, verbs Verbs) {
 	pause, err := parseStepDown(r.URL.RawQuery)
 	if err != nil {
 		writeProblem(w, http.StatusBadRequest, err.Error())
@@ -164,7 +165,7 @@ func parseStepDown(raw string) (time.Duration, error) {
 }
 
 // answer responds with the result of a verb.
-func (c *control) answer(w http.ResponseWriter, err error) {
+func (c *Control) answer(w http.ResponseWriter, err error) {
 	var refused *election.RefusedError
 	switch {
 	case err == nil:

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/internal/sidecar/statusapi"
@@ -68,8 +69,17 @@ func (v *verbs) Started(container string, kind probe.Kind) bool {
 // Stopping implements statusapi.Commands.
 func (v *verbs) Stopping(_ context.Context, term string) error { return v.do("stopping " + term) }
 
-// Begin implements statusapi.Commands.
-func (v *verbs) Begin(id string) (func(), bool) { return v.Connect(id) }
+// Grant implements statusapi.Commands.
+func (v *verbs) Grant(s permits.Start) bool {
+	v.calls = append(v.calls, fmt.Sprint("grant ", s))
+	return !v.full
+}
+
+// Confirm implements statusapi.Commands.
+func (v *verbs) Confirm(s permits.Start) { v.calls = append(v.calls, fmt.Sprint("confirm ", s)) }
+
+// Hold implements statusapi.Commands.
+func (v *verbs) Hold(id string) (func(), bool) { return v.Connect(id) }
 
 // OthersRun implements statusapi.Commands.
 func (v *verbs) OthersRun(id string) bool { return id == "one-of-two" }
@@ -172,6 +182,22 @@ func TestCommandIsConnectedUntilItsRequestEnds(t *testing.T) {
 	v.full = true
 	if w := request(h, http.MethodPost, "/v1/command", local); w.Code != http.StatusTooManyRequests {
 		t.Errorf("status %d at the limit, want 429", w.Code)
+	}
+}
+
+func TestTheCandidateLearnsOfAPermitBeforeItRepliesAndOfAStopBeforeItReleases(t *testing.T) {
+	for path, want := range map[string]string{
+		"/v1/command/running":            "[grant {one 7}]",
+		"/v1/command/running?gone=true":  "[confirm {one 7}]",
+		"/v1/stopped":                    "[confirm {one 7} stopped]",
+		"/v1/command/ended?failed=false": "[confirm {one 7} ended false false]",
+	} {
+		h, v := newControl()
+		w := request(h, http.MethodPost, path,
+			header(sidecarclient.CommandHeader, "one"), header(sidecarclient.StartHeader, "7"))
+		if got := fmt.Sprint(v.calls); w.Code != http.StatusAccepted || got != want {
+			t.Errorf("%s: status %d after %s, want 202 after %s", path, w.Code, got, want)
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -47,14 +48,18 @@ type Commands interface { //nolint:interfacebloat // all that podlease exec repo
 	Connect(id string) (disconnect func(), ok bool)
 	// Alive records a heartbeat of a connected program.
 	Alive(id string)
-	// Begin is like Connect, but adds a running command of that program.
-	Begin(id string) (end func(), ok bool)
+	// Grant records that a command lives or is about to start. It returns false if too many do.
+	Grant(start permits.Start) bool
+	// Confirm records that all processes of that command are gone.
+	Confirm(start permits.Start)
+	// Hold is like Connect, but adds a running command of a program that knows no permits.
+	Hold(id string) (end func(), ok bool)
 	// Probed gets a result of podlease exec probe.
 	Probed(result probe.Result)
 	// Started reports whether the container's startup probe has passed in the present term.
 	Started(container string, kind probe.Kind) bool
 	// Stopping keeps new connections from the command of this term, and waits until it has none.
 	Stopping(ctx context.Context, term string) error
-	// OthersRun reports whether a command of another program than id may run.
+	// OthersRun reports whether a command may run although the program id has reported an end.
 	OthersRun(id string) bool
 }

@@ -10,24 +10,28 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// WithStopBudget adds the stop budget to every reply of a handler.
-func WithStopBudget(handler http.Handler, budget time.Duration) http.Handler {
-	return withHeader(handler, sidecarclient.StopBudgetHeader, budget.String())
+// Pod has what podlease exec must know about its sidecar besides the leadership.
+type Pod struct {
+	StopBudget  time.Duration
+	Forwards    bool
+	GracePeriod func() time.Duration
+	Deleting    func() bool
 }
 
-// WithGracePeriod adds the grace period to every reply of a handler.
-func WithGracePeriod(handler http.Handler, grace time.Duration) http.Handler {
-	return withHeader(handler, sidecarclient.GracePeriodHeader, grace.String())
-}
-
-// WithForwarder makes every reply of a handler say that the sidecar has a forwarder.
-func WithForwarder(handler http.Handler) http.Handler {
-	return withHeader(handler, sidecarclient.ForwardHeader, "true")
-}
-
-func withHeader(handler http.Handler, name, value string) http.Handler {
+// WithPod adds these facts to every reply of a handler.
+func WithPod(handler http.Handler, pod Pod) http.Handler {
+	budget := pod.StopBudget.String()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(name, value)
+		h := w.Header()
+		h.Set(sidecarclient.PermitsHeader, "true")
+		h.Set(sidecarclient.StopBudgetHeader, budget)
+		h.Set(sidecarclient.GracePeriodHeader, pod.GracePeriod().String())
+		if pod.Forwards {
+			h.Set(sidecarclient.ForwardHeader, "true")
+		}
+		if pod.Deleting() {
+			h.Set(sidecarclient.DeletedHeader, "true")
+		}
 		handler.ServeHTTP(w, r)
 	})
 }

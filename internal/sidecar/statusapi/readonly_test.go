@@ -220,9 +220,10 @@ func TestReadinessDescribesEachNode(t *testing.T) {
 }
 
 func TestEveryAnswerHasTheStopBudget(t *testing.T) {
-	h := statusapi.WithStopBudget(
-		statusapi.NewHandler(newFakeCandidate(standbyLeadership("paused")), nil), 2500*time.Millisecond,
-	)
+	h := statusapi.WithPod(statusapi.NewHandler(newFakeCandidate(standbyLeadership("paused")), nil), statusapi.Pod{
+		StopBudget:  2500 * time.Millisecond,
+		GracePeriod: func() time.Duration { return 0 }, Deleting: func() bool { return false },
+	})
 	for _, path := range []string{"/v1/leadership", "/leader", "/nothing"} {
 		if got := request(h, http.MethodGet, path).Header().Get("Podlease-Stop-Budget"); got != "2.5s" {
 			t.Errorf("%s: stop budget %q, want 2.5s", path, got)

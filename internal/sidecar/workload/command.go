@@ -2,20 +2,24 @@ package workload
 
 import (
 	"context"
-	"slices"
+	"errors"
+	"net"
 	"sync"
+	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// maxCommands bounds how many podlease exec can be connected at a time. Usually there is one, and
-// for a moment two while a container restarts.
-const maxCommands = 8
-
-// maxSilence is how long a podlease exec may send no heartbeat. It sends one each second.
-const maxSilence = 3 * time.Second
+// The kernel closes the files of a process one after the other, so a container's socket may outlast
+// its connection for a moment.
+const (
+	containerChecks        = 20
+	containerCheckInterval = 10 * time.Millisecond
+)
 
 // Command is an app that runs under podlease exec. The candidate may contend only while a podlease
 // exec is connected. It connects after it has found the app's program.
@@ -25,15 +29,8 @@ type Command struct {
 	// OnStopping does the work of Stopping. It is nil without a forwarder.
 	OnStopping func(ctx context.Context, term string) error
 
-	mu        sync.Mutex
-	connected []*connection // one for each program
-	running   []*connection // one for each command that has a living process
-}
-
-// connection is an open request of a podlease exec.
-type connection struct {
-	id    string
-	heard time.Time // the last heartbeat; zero if this version of the program sends none
+	mu       sync.Mutex
+	commands permits.Commands
 }
 
 var (
@@ -41,39 +38,70 @@ var (
 	_ election.Commands = (*Command)(nil)
 )
 
+// NewCommand returns the app of a candidate whose lease has this TTL.
+func NewCommand(ttl time.Duration) *Command { return &Command{commands: permits.Commands{TTL: ttl}} }
+
+func (c *Command) change(do func(now time.Duration)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	do(boottime.Clock()())
+}
+
+func (c *Command) ask(question func(now time.Duration) bool) (answer bool) {
+	c.change(func(now time.Duration) { answer = question(now) })
+	return answer
+}
+
 // Connect counts the podlease exec that id names as connected until the caller calls disconnect. It
-// returns false if maxCommands are connected.
-func (c *Command) Connect(id string) (disconnect func(), ok bool) { return c.add(&c.connected, id) }
-
-// Begin counts the command of that podlease exec as living until the caller calls end. It returns
-// false if maxCommands live.
-func (c *Command) Begin(id string) (end func(), ok bool) { return c.add(&c.running, id) }
-
-func (c *Command) add(list *[]*connection, id string) (remove func(), ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(*list) >= maxCommands {
-		return nil, false
-	}
-	added := &connection{id: id}
-	*list = append(*list, added)
-	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		*list = slices.DeleteFunc(*list, func(other *connection) bool { return other == added })
-	}, true
-}
-
-// Alive records a heartbeat. After its first one, a podlease exec must keep sending them.
-func (c *Command) Alive(id string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, program := range c.connected {
-		if program.id == id {
-			program.heard = time.Now()
+// returns false if too many are connected.
+func (c *Command) Connect(id string) (disconnect func(), ok bool) {
+	leadsContainer := reachContainer(id) == nil
+	return sync.OnceFunc(func() {
+		c.change(func(time.Duration) { c.commands.Disconnect(id) })
+		if leadsContainer && containerEnds(id) {
+			c.change(func(now time.Duration) { c.commands.ConfirmAll(now, id) })
 		}
-	}
+	}), c.ask(func(time.Duration) bool { return c.commands.Connect(id) })
 }
+
+func reachContainer(id string) error {
+	socket, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: permits.ContainerSocket(id), Net: "unixgram"})
+	if err != nil {
+		return err
+	}
+	return socket.Close()
+}
+
+// containerEnds reports whether the kernel has removed the socket of a container's first process.
+func containerEnds(id string) bool {
+	for range containerChecks {
+		if errors.Is(reachContainer(id), syscall.ECONNREFUSED) {
+			return true
+		}
+		time.Sleep(containerCheckInterval)
+	}
+	return false
+}
+
+// Grant implements statusapi.Commands.
+func (c *Command) Grant(s permits.Start) bool {
+	return c.ask(func(now time.Duration) bool { return c.commands.Grant(now, s) })
+}
+
+// Confirm implements statusapi.Commands.
+func (c *Command) Confirm(s permits.Start) {
+	c.change(func(now time.Duration) { c.commands.Confirm(now, s) })
+}
+
+// Hold counts the command of a podlease exec without permits as living until the caller calls end.
+// It returns false if too many live.
+func (c *Command) Hold(id string) (end func(), ok bool) {
+	return sync.OnceFunc(func() { c.change(func(time.Duration) { c.commands.EndHold(id) }) }),
+		c.ask(func(time.Duration) bool { return c.commands.Hold(id) })
+}
+
+// Alive records a heartbeat.
+func (c *Command) Alive(id string) { c.change(func(now time.Duration) { c.commands.Beat(now, id) }) }
 
 // Probed reports a result of podlease exec probe.
 func (c *Command) Probed(r probe.Result) {
@@ -96,42 +124,25 @@ func (c *Command) Stopping(ctx context.Context, term string) error {
 }
 
 // Live implements election.Commands.
-func (c *Command) Live() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.running) > 0
-}
+func (c *Command) Live() bool { return c.ask(c.commands.Live) }
 
-// Frozen implements election.Commands. Silence does not count while a command lives, so a short
-// freeze costs no term. After a long one, the command's keeper ends the command.
-func (c *Command) Frozen() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	answers := func(p *connection) bool { return p.heard.IsZero() || time.Since(p.heard) < maxSilence }
-	return len(c.running) == 0 && len(c.connected) > 0 && !slices.ContainsFunc(c.connected, answers)
-}
+// Frozen implements election.Commands.
+func (c *Command) Frozen() bool { return c.ask(c.commands.Frozen) }
 
-// OthersRun reports whether a command of another podlease exec than id may run. A podlease exec
-// that is not connected has been restarted, or will be. An empty id is not a podlease exec but the
-// user, who knows.
+// OthersRun reports whether a command may run although the podlease exec id has reported an end.
 func (c *Command) OthersRun(id string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	others := slices.ContainsFunc(slices.Concat(c.connected, c.running), func(o *connection) bool { return o.id != id })
-	return id != "" && (others || len(c.connected) == 0)
+	return c.ask(func(now time.Duration) bool { return c.commands.OthersRun(now, id) })
 }
 
 // Obstacle implements election.Workload.
 func (c *Command) Obstacle() (state election.State, why string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.connected) > 0 {
+	if c.ask(c.commands.Present) {
 		return "", ""
 	}
 	return election.StateNoCommand, "no podlease exec is connected: " +
 		"the app's container does not run, or its command was not found"
 }
 
-// Stopped implements election.Workload. It is always true, because podlease exec kills its command
-// within the stop budget, and Live reports a command that takes longer.
+// Stopped implements election.Workload. It is always true, because Live reports a command that may
+// still act.
 func (*Command) Stopped(time.Time) bool { return true }

@@ -20,11 +20,8 @@ var _ = It("A sidecar keeps its lease for 2 s after the grace period of a deleti
 		sidecars: map[string]*sidecartest.Sidecar{}, args: map[string][]string{},
 	}
 	w.add(ctx, name, "--ttl=30s", "--native-sidecar", "--pre-stop", "--grace-period=1h")
-	pods, sidecar := admin.CoreV1().Pods(w.name), w.sidecars[w.active(ctx)]
-	Expect(pods.Bind(ctx, &corev1.Binding{ // a Pod without a node has no grace period
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Target: corev1.ObjectReference{Name: "node"},
-	}, metav1.CreateOptions{})).To(Succeed())
-	Expect(pods.Delete(ctx, name, *metav1.NewDeleteOptions(grace))).To(Succeed())
+	sidecar := w.sidecars[w.active(ctx)]
+	deleteWithGrace(ctx, w, name, grace)
 	Expect(sidecar.Post(ctx, "/v1/retire")).Error().NotTo(HaveOccurred())
 	time.Sleep(grace * time.Second) // the app's hook fills the period
 	signalled := time.Now()
@@ -32,3 +29,28 @@ var _ = It("A sidecar keeps its lease for 2 s after the grace period of a deleti
 	Expect(sidecar.ExitCode(ctx)).To(BeZero())
 	Expect(time.Since(signalled)).To(BeNumerically(">=", 2*time.Second))
 }, SpecTimeout(time.Minute))
+
+var _ = It("podlease exec learns the grace period of a deletion", func(ctx SpecContext) {
+	const name = "orders-0"
+	w := &workload{
+		namespace: newNamespace(ctx), redis: redistest.URLs(redistest.Cluster(GinkgoTB(), 1)),
+		sidecars: map[string]*sidecartest.Sidecar{}, args: map[string][]string{},
+	}
+	w.add(ctx, name, "--ttl=30s", "--grace-period=30s")
+	sidecar := w.sidecars[w.active(ctx)]
+	deleteWithGrace(ctx, w, name, 600)
+	Expect(sidecar.Post(ctx, "/v1/drain")).Error().NotTo(HaveOccurred())
+	Eventually(ctx, func() (string, error) {
+		reply, err := sidecar.Get(ctx, "/v1/leadership")
+		return reply.Header.Get("Podlease-Grace-Period"), err
+	}).Should(Equal("10m0s"))
+}, SpecTimeout(time.Minute))
+
+func deleteWithGrace(ctx SpecContext, w *workload, name string, seconds int64) {
+	GinkgoHelper()
+	pods := admin.CoreV1().Pods(w.name)
+	Expect(pods.Bind(ctx, &corev1.Binding{ // a Pod without a node has no grace period
+		ObjectMeta: metav1.ObjectMeta{Name: name}, Target: corev1.ObjectReference{Name: "node"},
+	}, metav1.CreateOptions{})).To(Succeed())
+	Expect(pods.Delete(ctx, name, *metav1.NewDeleteOptions(seconds))).To(Succeed())
+}

@@ -1,0 +1,72 @@
+//go:build unix
+
+package guard
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/internal/exec/stopping"
+)
+
+// EventKind says what happened.
+type EventKind uint8
+
+// The events.
+const (
+	Tick      EventKind = iota // time passed
+	Replied                    // Event.Reply
+	Signalled                  // the guard has got Event.Signal
+	Broken                     // there can be no more replies, because of Event.Err
+	Exited                     // the command's own process has exited; Event.Result
+	Gone                       // all its processes have; Event.Result, or Event.Err if it has not started
+	Idle                       // the answer to Hold: the forwarder has no connection to the command
+	Done                       // the answer to Record or End; Event.Err
+)
+
+// Event is one thing that happened. Only the fields that its kind names are set.
+type Event struct {
+	Kind   EventKind
+	Reply  Reply
+	Signal syscall.Signal
+	Result Result
+	Err    error
+}
+
+// Result says how the command's own process has ended.
+type Result struct {
+	Code        int  // its exit code, or 128 + n if signal n killed it
+	Signalled   bool // a signal has killed it
+	Interrupted bool // it still ran when the keeper ended the term
+}
+
+// ErrTooLate means that the command has not started, because the term may have ended.
+var ErrTooLate = errors.New("the term may have ended")
+
+// EffectKind says what the guard has to do.
+type EffectKind uint8
+
+// The effects.
+const (
+	Begin  EffectKind = iota // ask for permits for Effect.Start from now on
+	Launch                   // start a keeper with Effect.Order and Effect.Env; it answers with Gone
+	Order                    // send Effect.Order to the keeper
+	Kill                     // send SIGKILL to all processes of the command, without the keeper
+	Hold                     // make new connections of Effect.Start wait, for at most Effect.Limit
+	Record                   // record the run of scheduled work, within Effect.Limit
+	End                      // report Effect.Outcome to the candidate, within Effect.Limit
+	Exit                     // exit with Effect.Code, or because of Effect.Err
+)
+
+// Effect is one thing to do. Only the fields of its kind are set.
+type Effect struct {
+	Kind    EffectKind
+	Start   Start
+	Order   stopping.Order
+	Env     []string
+	Limit   time.Duration
+	Outcome Outcome
+	Code    int
+	Err     error
+}

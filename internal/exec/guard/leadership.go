@@ -1,0 +1,138 @@
+//go:build unix
+
+package guard
+
+import (
+	"context"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/pkg/election"
+)
+
+// Reply is the state of the leadership at Sent or later.
+type Reply struct {
+	// Sent is when the guard sent the request, on the guard's clock.
+	Sent time.Duration
+	// Start is the number of the start that the request was for, or 0. Only such a reply is a permit.
+	Start  uint64
+	Active bool
+	// ValidFor is how much longer the candidate stays active if no renewal succeeds.
+	ValidFor time.Duration
+	// StopBudget is how long no other candidate can acquire the lease after this one stops being
+	// active.
+	StopBudget time.Duration
+	// FinishFor is how much longer the command may finish after a planned end of the term. HeldFor is
+	// the time left on the lease meanwhile.
+	FinishFor, HeldFor time.Duration
+	GracePeriod        time.Duration
+	// Forgetful says that the sidecar is of a release that does not remember its permits.
+	Forgetful bool
+	// PodEnds says that the Pod is being deleted.
+	PodEnds      bool
+	Term         string
+	FencingToken uint64 // 0 without fencing
+	RunID        string // the run of scheduled work that the lease is for, or empty
+	State        election.State
+	// Forwards says that a forwarder passes connections to the command.
+	Forwards bool
+	// Reason says why the candidate is not active, for people.
+	Reason string
+	// Err is the error if there was no reply. In this case, only Sent and Start are set too.
+	Err error
+}
+
+// ReplyOf returns the parts of a reply that a leadership has.
+func ReplyOf(l election.Leadership) Reply {
+	return Reply{
+		Active: l.Active(), ValidFor: l.ValidFor, FinishFor: l.FinishFor, HeldFor: l.HeldFor,
+		Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: l.State, Reason: l.Reason,
+	}
+}
+
+// Interval returns how long to wait before the next request. While a command runs, the interval
+// reduces the time for stopping it, because a reply proves nothing about the time after its request.
+func (a Reply) Interval() time.Duration {
+	switch {
+	case a.Err != nil:
+		return 100 * time.Millisecond
+	case a.Active, a.FinishFor > 0:
+		return min(max(a.StopBudget/10, 20*time.Millisecond), 250*time.Millisecond)
+	}
+	return time.Second // the Leadership reports a change at once
+}
+
+// Start is one start of the command. The first one has the number 1.
+type Start struct {
+	Number uint64
+	Term   string
+}
+
+// Leadership reports whether the command may run.
+type Leadership interface { //nolint:interfacebloat // one method for each message
+	// Follow calls report at intervals and after each change until ctx ends. It returns an error if
+	// there can be no more replies.
+	Follow(ctx context.Context, report func(Reply)) error
+	// Begin makes each request from now on ask for a permit for this start, the first one at once.
+	Begin(start Start)
+	// Contact returns how the keeper of that start reaches the candidate.
+	Contact() Contact
+	// Stopping announces a signal that asks the command to exit. It returns nil when the forwarder
+	// has no connection to the command, and opens none.
+	Stopping(ctx context.Context, term string) error
+	// RecordRun records on a quorum of nodes that the run Reply.RunID has succeeded.
+	RecordRun(ctx context.Context) error
+	// Ended ends what Begin has begun. It confirms that no process of that start is left, so that a
+	// hand-over waits no longer.
+	Ended(ctx context.Context, outcome Outcome) error
+}
+
+// Contact is how a keeper reaches the sidecar while its guard is frozen or dead. It is zero if the
+// candidate is in the guard's process.
+type Contact struct {
+	Reporter Reporter
+	// Hold is set instead for a sidecar without permits. The connection must stay open exactly as long
+	// as a process of the command lives.
+	Hold syscall.Conn
+}
+
+// Outcome is the result of a start of the command.
+type Outcome uint8
+
+// After Finished and Failed the candidate releases the lease, because the guard does not run the
+// command again.
+const (
+	Interrupted Outcome = iota // the term has ended, or the command got no permit
+	Finished                   // the command succeeded, or the guard stopped it for good
+	Failed                     // the command failed or did not start
+)
+
+// latestStart passes the start of Leadership.Begin to the goroutine of Leadership.Follow.
+type latestStart struct {
+	mu      sync.Mutex
+	start   Start
+	changed chan struct{}
+}
+
+func newLatestStart() *latestStart { return &latestStart{changed: make(chan struct{}, 1)} }
+
+// swap returns the start before. A zero start means that no command runs.
+func (l *latestStart) swap(start Start) (before Start) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	before, l.start = l.start, start
+	if start.Number != 0 {
+		select {
+		case l.changed <- struct{}{}:
+		default:
+		}
+	}
+	return before
+}
+
+func (l *latestStart) get() Start {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.start
+}

@@ -1,0 +1,182 @@
+//go:build unix
+
+package guard
+
+import (
+	"cmp"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/go-logr/logr"
+
+	"github.com/podlease/podlease/internal/cmdline/exit"
+)
+
+const (
+	// endTimeout bounds one call of Leadership.Ended.
+	endTimeout = 2 * time.Second
+	// recordTimeout bounds the wait until a quorum has confirmed that the run has succeeded. It is
+	// longer than two renew intervals of the default settings, because each renewal tries again.
+	recordTimeout = 10 * time.Second
+	// Never is the result of Machine.Wake if only an event can change anything.
+	Never = time.Duration(1<<63 - 1)
+)
+
+// Settings configure a Machine.
+type Settings struct {
+	// StopSignal ends a term. The default is SIGTERM.
+	StopSignal syscall.Signal
+	// Init says that the guard is the first process of a container. SIGHUP then means a reload, and
+	// does not end a wait.
+	Init bool
+	// InPod says that a signal to exit comes from the kubelet. A scheduled run that it interrupts has
+	// not succeeded, whatever the command's exit code.
+	InPod bool
+	// Wait is how long to wait for the lease, at the start and after each loss. With 0, the guard
+	// gives up as soon as it knows that the lease is not available. A negative time has no limit.
+	Wait time.Duration
+	// ExitOnLoss makes the guard exit if the candidate loses the lease while the command runs.
+	// Otherwise the guard waits for the lease again.
+	ExitOnLoss bool
+	// Log must not block.
+	Log logr.Logger
+}
+
+type phase uint8
+
+const (
+	waiting   phase = iota // until the candidate is active
+	asking                 // for the first permit of a start
+	running                // until all processes of the command are gone
+	recording              // a run of scheduled work that has succeeded
+	reporting              // the end of a start
+	exited
+)
+
+// Machine makes all decisions of a guard. It is a plain value without a goroutine or a clock. A
+// driver passes each event to Step, and carries out the effects. Without an event, it calls Step at
+// the time that Wake returns.
+type Machine struct {
+	Settings
+
+	now     time.Duration
+	effects []Effect
+	phase   phase
+	start   Start // the latest one
+	wait    leaseWait
+	command command
+	exits   exitRequests
+	// exit is what follows the present start. It is nil if the guard waits for the lease again.
+	exit *Effect
+}
+
+// NewMachine returns a machine that has waited for the lease since now.
+func NewMachine(now time.Duration, s Settings) *Machine {
+	s.StopSignal = cmp.Or(s.StopSignal, syscall.SIGTERM)
+	return &Machine{Settings: s, now: now, wait: leaseWait{began: now}, exits: exitRequests{stopSignal: s.StopSignal}}
+}
+
+// Step handles one event. The result is valid until the next step.
+func (m *Machine) Step(now time.Duration, e Event) []Effect {
+	m.now, m.effects = now, m.effects[:0]
+	m.exits.note(now, e)
+	switch m.phase {
+	case waiting, asking:
+		m.stepWaiting(e)
+	case running:
+		m.stepRunning(e)
+	case recording, reporting:
+		m.stepEnding(e)
+	case exited:
+	}
+	return m.effects
+}
+
+// Wake returns when the driver must call Step if no event comes before.
+func (m *Machine) Wake() time.Duration {
+	switch m.phase {
+	case waiting:
+		return m.giveUpAt()
+	case running:
+		return m.nextCheck()
+	default:
+		return Never
+	}
+}
+
+func (m *Machine) emit(e Effect) { m.effects = append(m.effects, e) }
+
+// commandGone decides what follows a start.
+func (m *Machine) commandGone(result Result, err error) {
+	c := &m.command
+	if errors.Is(err, ErrTooLate) && c.exitAsked {
+		result, err = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}, nil
+	}
+	lost := c.lost || result.Interrupted
+	m.wait = leaseWait{began: m.now}
+	if err == nil {
+		m.Log.Info("command exited", "term", m.start.Term, "code", result.Code, "lost", lost)
+	}
+	switch {
+	case errors.Is(err, ErrTooLate):
+		m.Log.Info("command not started", "term", m.start.Term, "reason", err.Error())
+		m.report(Interrupted, nil)
+	case err != nil:
+		m.report(Failed, &Effect{Kind: Exit, Err: err})
+	case lost && !c.exitAsked && m.ExitOnLoss:
+		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: errLostBefore.Error()}})
+	case lost && !c.exitAsked:
+		m.report(Interrupted, nil)
+	case result.Code != 0 && !c.exitAsked:
+		m.report(Failed, &Effect{Kind: Exit, Code: result.Code})
+	case result.Code != 0, c.runID == "":
+		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
+	case lost:
+		m.report(Finished, exitAfterRecord(errLostBefore))
+	case m.InPod && c.signalledToExit:
+		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
+		m.report(Finished, &Effect{Kind: Exit})
+	default:
+		m.phase = recording
+		m.emit(Effect{Kind: Record, Limit: recordTimeout})
+	}
+}
+
+var errLostBefore = errors.New("the lease was lost while the command ran")
+
+// exitAfterRecord shows after an error that another candidate may repeat the run.
+func exitAfterRecord(err error) *Effect {
+	if err == nil {
+		return &Effect{Kind: Exit}
+	}
+	text := "the command has succeeded, but it may run again: " + err.Error()
+	return &Effect{Kind: Exit, Err: &exit.Error{Code: exit.NotRecorded, Text: text}}
+}
+
+// report ends a start. Afterwards the guard exits, or waits again if exit is nil.
+func (m *Machine) report(outcome Outcome, exit *Effect) {
+	m.phase, m.exit = reporting, exit
+	m.emit(Effect{Kind: End, Outcome: outcome, Limit: endTimeout})
+}
+
+func (m *Machine) stepEnding(e Event) {
+	if m.phase == reporting && m.exit == nil {
+		m.exit = m.endOfWait(e)
+	}
+	switch {
+	case e.Kind != Done:
+		return
+	case m.phase == recording:
+		m.report(Finished, exitAfterRecord(e.Err))
+		return
+	case e.Err != nil && m.wait.last.Err == nil: // otherwise the log already has that error
+		m.Log.Info("end of the command not reported to the candidate: a hand-over may take up to a TTL",
+			"reason", e.Err.Error())
+	}
+	m.phase, m.wait.fresh = waiting, m.now
+	if m.exit != nil {
+		m.phase = exited
+		m.emit(*m.exit)
+	}
+}

@@ -1,0 +1,86 @@
+//go:build unix
+
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"syscall"
+
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
+)
+
+// hold takes the place of a permit beside a sidecar of a release without permits. It is an open
+// request, during which that sidecar does not release the lease.
+type hold struct {
+	start uint64
+	conn  syscall.Conn // nil if the sidecar is too old for this, too
+	end   func()
+}
+
+// askOldSidecar returns the state of a sidecar without permits as a permit.
+func (s *Sidecar) askOldSidecar(ctx context.Context, start Start) (sidecarclient.Leadership, error) {
+	h := s.currentHold()
+	if h.start != start.Number {
+		var err error
+		if h, err = s.openHold(ctx, start); err != nil {
+			return sidecarclient.Leadership{}, s.controlError(err)
+		}
+		if s.swapHold(h).close(); s.start.get() != start { // Ended has come first
+			h.close()
+		}
+	}
+	l, err := s.askState(ctx)
+	if h.conn == nil { // only the stop budget protects a hand-over
+		l.FinishForMs, l.HeldForMs = 0, 0
+	}
+	l.Permits = false
+	return l, err
+}
+
+func (s *Sidecar) openHold(ctx context.Context, start Start) (hold, error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var conn syscall.Conn
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(got httptrace.GotConnInfo) { conn, _ = got.Conn.(syscall.Conn) },
+	})
+	accepted, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		path := "/v1/command/running?term=" + url.QueryEscape(start.Term)
+		ended <- s.at(s.Control).Hold(ctx, path, requestTimeout, func() { close(accepted) })
+	}()
+	select {
+	case <-accepted:
+		return hold{start: start.Number, conn: conn, end: cancel}, nil
+	case err := <-ended:
+		cancel()
+		if e, ok := errors.AsType[*sidecarclient.StatusError](err); ok && e.Code == http.StatusNotFound {
+			return hold{start: start.Number}, nil
+		}
+		return hold{}, cmp.Or(err, net.ErrClosed)
+	}
+}
+
+func (h hold) close() {
+	if h.end != nil {
+		h.end()
+	}
+}
+
+func (s *Sidecar) currentHold() hold {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hold
+}
+
+func (s *Sidecar) swapHold(h hold) (before hold) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before, s.hold = s.hold, h
+	return before
+}

@@ -1,0 +1,34 @@
+//go:build unix
+
+package guard
+
+import (
+	"context"
+
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
+)
+
+// Reporter reports to a sidecar on one start of a command. The zero value reports nothing.
+type Reporter struct {
+	Control string // the sidecar's control address
+	Program string // see sidecarclient.CommandHeader
+	Start   uint64
+}
+
+// Lives reports that a process of the command lives. After a lost report, the sidecar may let the
+// lease go a TTL after the last one.
+func (r Reporter) Lives(ctx context.Context) { r.post(ctx, "/v1/command/running") }
+
+// Gone confirms that all processes are gone. After a lost report, a hand-over only takes longer.
+func (r Reporter) Gone(ctx context.Context) { r.post(ctx, "/v1/command/running?gone=true") }
+
+func (r Reporter) post(ctx context.Context, path string) {
+	if r.Control == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	client := sidecarclient.Direct()
+	defer client.CloseIdleConnections()
+	_, _ = sidecarclient.Client{URL: r.Control, HTTP: client, Command: r.Program, Start: r.Start}.Post(ctx, path)
+}

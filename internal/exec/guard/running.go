@@ -1,0 +1,227 @@
+//go:build unix
+
+package guard
+
+import (
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/internal/exec/stopping"
+	"github.com/podlease/podlease/internal/lease/term"
+)
+
+// orphanGrace is how long processes that outlive the command have to exit by themselves, at least.
+// The candidate keeps the lease in the meantime.
+const orphanGrace = 2 * time.Second
+
+// command is what the guard knows about one start. The keeper sends all signals at the times of the
+// permit. The guard repeats only SIGKILL, in case the keeper is frozen.
+type command struct {
+	runID     string
+	permit    term.Permit
+	forgetful bool           // see Reply.Forgetful
+	confirmed time.Duration  // when the guard sent the last request whose reply extended the permit
+	grace     time.Duration  // see Reply.GracePeriod
+	ordered   stopping.Order // the keeper's last order, without its action
+
+	over            bool          // the term has ended
+	lost            bool          // it has ended while the command's own process ran
+	exitAsked       bool          // a signal has asked the guard to exit
+	signalledToExit bool          // it has come while that process ran
+	gotLastSignal   bool          // the last signal has come while that process ran
+	orphansBy       time.Duration // when the other processes get SIGKILL; 0 while that process runs
+	killed          bool
+}
+
+func (m *Machine) launch(a Reply) {
+	m.phase, m.command = running, command{runID: a.RunID, forgetful: a.Forgetful, grace: a.GracePeriod}
+	c := &m.command
+	c.permit.Forwards = a.Forwards
+	c.extend(a)
+	c.ordered = stopping.Order{Schedule: c.permit.Schedule()}
+	m.Log.Info("lease held, starting the command", "term", a.Term, "token", a.FencingToken)
+	m.emit(Effect{Kind: Launch, Order: c.ordered, Env: environment(a)})
+}
+
+func environment(a Reply) []string {
+	env := []string{"PODLEASE_TERM=" + a.Term}
+	if a.FencingToken != 0 {
+		env = append(env, fmt.Sprintf("PODLEASE_FENCING_TOKEN=%d", a.FencingToken))
+	}
+	if a.RunID != "" { // not PODLEASE_RUN_ID, which sets --run-id of a podlease exec that the command starts
+		env = append(env, "PODLEASE_RUN="+a.RunID)
+	}
+	return env
+}
+
+func (m *Machine) stepRunning(e Event) {
+	c := &m.command
+	switch e.Kind {
+	case Gone:
+		m.commandGone(e.Result, e.Err)
+		return
+	case Exited:
+		m.commandExited(e.Result)
+	case Replied:
+		m.applyReply(e.Reply)
+	case Signalled:
+		m.pass(e.Signal)
+	case Idle:
+		m.order(stopping.Idle, 0)
+	case Tick, Broken, Done: // without replies, the permit ends
+	}
+	m.noteKubelet()
+	if m.now >= c.permit.Ends {
+		m.endTerm("the candidate has not confirmed in time that it is still active")
+	}
+	m.order(stopping.NoAction, 0)
+	if m.now >= m.killAt() {
+		c.killed = true
+		m.emit(Effect{Kind: Kill})
+	}
+}
+
+func (m *Machine) killAt() time.Duration {
+	c := &m.command
+	if c.orphansBy != 0 {
+		return min(c.orphansBy, c.permit.Schedule().Kill)
+	}
+	return c.permit.Schedule().Kill
+}
+
+func (m *Machine) nextCheck() time.Duration {
+	switch c := &m.command; {
+	case c.killed:
+		return m.now + stopping.KillInterval
+	case c.over:
+		return m.killAt()
+	default:
+		return min(c.permit.Ends, m.killAt())
+	}
+}
+
+// order sends an action, or only news if there is none.
+func (m *Machine) order(action stopping.Action, sig syscall.Signal) {
+	c := &m.command
+	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: c.ordered.Asked || m.askedByKubelet()}
+	if o == c.ordered && action == stopping.NoAction {
+		return
+	}
+	c.ordered = o
+	o.Action, o.Signal = action, int32(sig) //nolint:gosec // signals have small numbers
+	m.emit(Effect{Kind: Order, Order: o})
+}
+
+// applyReply moves the permit. A failed request changes nothing.
+func (m *Machine) applyReply(a Reply) {
+	c := &m.command
+	granted, finishing := a.Start == m.start.Number && a.Term == m.start.Term, c.permit.FinishBy != 0
+	if granted {
+		c.grace = a.GracePeriod
+	}
+	switch {
+	case a.Err != nil, c.killed:
+	case a.Active && a.Term != m.start.Term: // another candidate may have been active between the two terms
+		c.permit.Deadline = m.now
+		m.endTerm("the candidate has a new term")
+	case a.Active && !granted:
+	case a.Active && !c.over:
+		c.extend(a)
+	case a.Active && finishing: // a drain has been resumed
+		c.extendDeadline(a.Sent, a.ValidFor)
+	case granted && a.FinishFor > 0:
+		c.permit.FinishBy = max(c.permit.FinishBy, a.Sent+a.FinishFor)
+		c.extendDeadline(a.Sent, a.HeldFor)
+		m.endTerm(a.Reason)
+	case !c.over || finishing:
+		c.permit.Deadline = min(c.permit.Deadline, m.stopBudgetBegins()+c.permit.Budget)
+		m.endTerm(a.Reason)
+	}
+}
+
+// stopBudgetBegins returns the start of the stop budget if the guard hears of a failure now.
+func (m *Machine) stopBudgetBegins() time.Duration {
+	if m.command.forgetful { // the term may have ended right after the last reply
+		return m.command.confirmed
+	}
+	return m.now
+}
+
+// extend moves the end of the term after a reply "active".
+func (c *command) extend(a Reply) {
+	if a.Sent >= c.confirmed {
+		c.permit.Ends, c.permit.Budget = a.Sent+a.ValidFor, max(a.StopBudget, 0)
+		c.extendDeadline(a.Sent, a.ValidFor)
+	}
+}
+
+func (c *command) extendDeadline(sent, heldFor time.Duration) {
+	if sent >= c.confirmed {
+		c.confirmed, c.permit.Deadline = sent, sent+heldFor+c.permit.Budget
+	}
+}
+
+// endTerm ends the term, unless it has ended.
+func (m *Machine) endTerm(reason string) {
+	c := &m.command
+	if c.over {
+		return
+	}
+	c.over, c.lost, c.permit.Ends = true, c.orphansBy == 0, min(c.permit.Ends, m.now)
+	if c.lost {
+		left := max(c.permit.Schedule().Kill, c.permit.FinishBy, m.now) - m.now // while the renewals succeed
+		m.Log.Info("term ended, stopping the command", "term", m.start.Term, "reason", reason, "killIn", left.String())
+		m.hold()
+	}
+}
+
+// pass passes a signal of the guard to the keeper.
+func (m *Machine) pass(sig syscall.Signal) {
+	c := &m.command
+	c.gotLastSignal = c.orphansBy == 0
+	if !m.exits.asksToExit(sig) {
+		m.order(stopping.Pass, sig)
+		return
+	}
+	m.order(stopping.PassExit, sig)
+	m.exitAsked()
+}
+
+// askedByKubelet reports whether the last signal has probably come from the kubelet.
+func (m *Machine) askedByKubelet() bool { return m.exits.asksToExit(m.exits.byKubelet) }
+
+// noteKubelet handles a signal that the guard has passed on before the sidecar reported the deletion.
+func (m *Machine) noteKubelet() {
+	if !m.command.exitAsked && m.askedByKubelet() {
+		m.exitAsked()
+	}
+}
+
+func (m *Machine) exitAsked() {
+	c := &m.command
+	c.exitAsked, c.signalledToExit = true, c.signalledToExit || c.gotLastSignal
+	m.hold()
+}
+
+// hold makes new connections wait, because the command is asked to exit (rule 25 of
+// docs/architecture.md). Without an answer, the keeper delays that signal for its full time.
+func (m *Machine) hold() {
+	if c := &m.command; c.permit.Forwards && c.orphansBy == 0 {
+		m.Log.Info("new connections wait, and the command's signal waits for the open ones", "term", m.start.Term)
+		m.emit(Effect{Kind: Hold, Start: m.start, Limit: c.permit.Budget})
+	}
+}
+
+// commandExited limits the time of the processes that outlive the command. The candidate keeps the
+// lease until they are gone.
+//
+// A shell that does not handle the stop signal dies of it, but would survive it as a container's
+// first process. So its children have the grace period.
+func (m *Machine) commandExited(result Result) {
+	c, grace := &m.command, orphanGrace
+	if result.Signalled && (c.over || c.exitAsked || result.Interrupted) {
+		grace = max(grace, c.grace)
+	}
+	c.orphansBy = m.now + grace
+}

@@ -1,0 +1,284 @@
+//go:build unix
+
+// Package stopping makes the keeper's decisions: whether a command starts, when it gets its signals,
+// and when it is killed (rules 25 and 26 of docs/architecture.md). Only this package decides on the
+// stop signal. It has no clock, goroutine or process.
+package stopping
+
+import (
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/term"
+)
+
+const (
+	// KillInterval is the time between two SIGKILLs. They repeat until no process is left, because a
+	// new process may miss one.
+	KillInterval = 25 * time.Millisecond
+	// guardSilence is how long the guard may send no order before the keeper reports in its place. The
+	// guard sends one at least each second.
+	guardSilence = 1500 * time.Millisecond
+	// reportInterval is the time between two such reports.
+	reportInterval = 500 * time.Millisecond
+)
+
+// Action is what an order asks of the keeper, besides its schedule.
+type Action uint8
+
+// The actions.
+const (
+	NoAction Action = iota
+	Pass            // pass Order.Signal on
+	PassExit        // the same for a signal that asks the command to exit: it waits for the forwarder
+	Idle            // the forwarder has no connection to the command, and opens none
+	Suspend         // stop all processes, as Ctrl-Z does
+	Resume          // continue them
+)
+
+// Order is a message from the guard. It has a fixed size.
+type Order struct {
+	Schedule term.Schedule
+	// Asked says that the command has probably got the stop signal of its image from the kubelet.
+	Asked  bool
+	Action Action
+	Signal int32
+}
+
+// Event is what has happened since the last step. The zero value means that only time has passed.
+type Event struct {
+	Orders    []Order
+	GuardDied bool
+	// Exited says that the command's own process has exited, and Signalled that a signal has killed it.
+	Exited, Signalled bool
+}
+
+// EffectKind says what the keeper has to do.
+type EffectKind uint8
+
+// The effects.
+const (
+	Start       EffectKind = iota // start the command
+	Refuse                        // exit without a start, because the permit has ended
+	Interrupt                     // remember that the term has ended while the command's own process ran
+	Signal                        // send Effect.Signal to the command
+	SignalRest                    // send SIGTERM to each other process that has not got it
+	SuspendAll                    // stop all processes
+	ContinueAll                   // send SIGCONT to all processes
+	KillAll                       // send SIGKILL to all processes
+	Report                        // tell the sidecar that a process lives
+)
+
+// Effect is one thing to do.
+type Effect struct {
+	Kind   EffectKind
+	Signal syscall.Signal
+}
+
+// Settings configure a Machine.
+type Settings struct {
+	// Stop is the signal that ends a term.
+	Stop syscall.Signal
+	// Patience is how long a signal waits, in case a supervisor is signalling all processes.
+	Patience time.Duration
+}
+
+// stopSignal says how far the command has been asked to exit.
+type stopSignal uint8
+
+const (
+	notAsked       stopSignal = iota
+	askedOtherwise            // by another signal, which may not end it
+	askedByKeeper             // the same signal from the guard would be a second one
+	asked
+)
+
+// waitingSignal has not reached the command yet.
+type waitingSignal struct {
+	sig       syscall.Signal
+	due       time.Duration // the end of Settings.Patience
+	heldUntil time.Duration // until then, it also waits for Idle
+}
+
+// Machine makes the decisions for one start of a command. The keeper passes each event to Step, and
+// carries out the effects. Without an event, it calls Step at the time that Wake returns.
+type Machine struct {
+	Settings
+
+	now      time.Duration
+	effects  []Effect
+	schedule term.Schedule
+	started  bool
+	ended    bool // the term has ended
+	stop     stopSignal
+	waiting  []waitingSignal
+
+	exited    bool          // the command's own process
+	restAt    time.Duration // when the others get SIGTERM because of that
+	restAsked bool
+	reportAt  time.Duration
+}
+
+// New returns a machine. Its first event must have an order.
+func New(s Settings) *Machine { return &Machine{Settings: s} }
+
+// Step handles an event. The result is valid until the next step.
+//
+// It takes the newest schedule first, so a keeper that was held up does not enforce one that the
+// guard has extended since. It carries out actions last, so a resumed job cannot act after its
+// deadline.
+func (m *Machine) Step(now time.Duration, e Event) []Effect {
+	m.now, m.effects = now, m.effects[:0]
+	m.record(e)
+	if !m.started && now >= m.schedule.Refuse {
+		return append(m.effects, Effect{Kind: Refuse})
+	}
+	if !m.started {
+		m.started = true
+		m.emit(Start)
+	}
+	if now >= m.reportAt {
+		m.reportAt = now + reportInterval
+		m.emit(Report)
+	}
+	ends := !m.ended && now >= min(m.schedule.Refuse, m.schedule.Kill)
+	if m.ended = m.ended || ends; ends && !m.exited {
+		m.emit(Interrupt)
+	}
+	if now >= m.schedule.Kill {
+		m.emit(KillAll)
+		return m.effects
+	}
+	for _, o := range e.Orders {
+		m.follow(o)
+	}
+	m.askToExit()
+	if ends || e.Exited {
+		m.emit(ContinueAll) // a stopped process cannot handle a signal
+	}
+	m.sendDue()
+	return m.effects
+}
+
+func (m *Machine) record(e Event) {
+	for _, o := range e.Orders {
+		m.reportAt = m.now + guardSilence
+		m.reschedule(o.Schedule)
+		if o.Asked {
+			m.stop = max(m.stop, askedOtherwise)
+		}
+	}
+	if e.GuardDied {
+		m.schedule = term.Schedule{}
+	}
+	if e.Exited {
+		m.exited, m.restAt, m.restAsked = true, m.now, false
+	}
+	if e.Signalled { // a supervisor may be about to signal the other processes too
+		m.restAt += m.Patience
+	}
+}
+
+// reschedule takes a new schedule. After the keeper has ended the term, only a guard that knows of
+// that end may give the command more time.
+func (m *Machine) reschedule(to term.Schedule) {
+	if m.ended && to.Refuse > m.schedule.Refuse {
+		m.schedule.Kill = min(m.schedule.Kill, to.Kill)
+		return
+	}
+	m.schedule = to
+}
+
+func (m *Machine) follow(o Order) {
+	switch o.Action {
+	case Pass, PassExit:
+		m.pass(syscall.Signal(o.Signal), o.Action == PassExit)
+	case Idle:
+		for i := range m.waiting {
+			m.waiting[i].heldUntil = 0
+		}
+	case Suspend:
+		m.emit(SuspendAll)
+	case Resume:
+		m.emit(ContinueAll)
+	case NoAction:
+	}
+}
+
+// pass passes a signal of the guard on. When Kubernetes deletes a Pod, the term ends and the guard
+// gets the stop signal as well. Some programs exit without cleaning up after a second one.
+func (m *Machine) pass(sig syscall.Signal, exits bool) {
+	switch {
+	case sig == m.Stop && m.stop == askedByKeeper:
+		m.stop = asked
+		return
+	case sig == m.Stop:
+		m.stop = asked
+	case sig == syscall.SIGTERM:
+		m.stop = max(m.stop, askedOtherwise)
+	}
+	m.enqueue(sig, exits)
+}
+
+// askToExit sends the stop signal at the end of the term. A command that has got another signal
+// instead gets it only if it outlives that one, shortly before SIGKILL.
+func (m *Machine) askToExit() {
+	if m.ended && (m.stop == notAsked || m.stop == askedOtherwise && m.now >= m.schedule.SignalAll) {
+		m.stop = askedByKeeper
+		m.enqueue(m.Stop, true)
+	}
+}
+
+func (m *Machine) enqueue(sig syscall.Signal, exits bool) {
+	s := m.schedule
+	if slices.ContainsFunc(m.waiting, func(w waitingSignal) bool { return w.sig == sig && w.heldUntil > m.now }) {
+		return // the kernel merges pending signals too
+	}
+	w := waitingSignal{sig: sig, due: m.now + min(m.Patience, (s.Kill-m.now)/10)}
+	if exits {
+		w.heldUntil = min(m.now, s.Refuse) + s.Signal - s.Refuse
+	}
+	m.waiting = append(m.waiting, w)
+}
+
+// dueAt is never after the schedule's time for the stop signal, unless the signal has come later.
+func (m *Machine) dueAt(w waitingSignal) time.Duration {
+	if m.exited { // no connection is left to wait for
+		return w.due
+	}
+	return max(w.due, min(w.heldUntil, m.schedule.Signal))
+}
+
+func (m *Machine) sendDue() {
+	for ; len(m.waiting) > 0 && m.dueAt(m.waiting[0]) <= m.now; m.waiting = m.waiting[1:] {
+		// After the command's own process, SignalRest asks the others to exit.
+		if sig := m.waiting[0].sig; !m.exited || sig != m.Stop && sig != syscall.SIGTERM {
+			m.effects = append(m.effects, Effect{Kind: Signal, Signal: sig})
+		}
+	}
+	if !m.restAsked && m.now >= m.restAt && (m.exited || m.ended && m.now >= m.schedule.SignalAll) {
+		m.restAsked = true
+		m.emit(SignalRest)
+	}
+}
+
+// Wake returns when the keeper must call Step if no event comes before.
+func (m *Machine) Wake() time.Duration {
+	s := m.schedule
+	if m.now >= s.Kill {
+		return m.now + KillInterval
+	}
+	next := min(s.Kill, m.reportAt)
+	for _, at := range [...]time.Duration{s.Refuse, s.SignalAll, m.restAt} {
+		if at > m.now {
+			next = min(next, at)
+		}
+	}
+	if len(m.waiting) > 0 {
+		next = min(next, m.dueAt(m.waiting[0]))
+	}
+	return next
+}
+
+func (m *Machine) emit(kind EffectKind) { m.effects = append(m.effects, Effect{Kind: kind}) }

@@ -1,0 +1,164 @@
+// Package permits is the candidate's memory of the commands under podlease exec: which ones may
+// still act, and whether one could start (rule 26 of docs/architecture.md). It has no clock, mutex or
+// goroutine.
+package permits
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+const (
+	// maxPrograms bounds how many podlease exec can be connected at a time, and how many commands can
+	// run. Usually there is one, and for a moment two while a container restarts.
+	maxPrograms = 8
+	// MaxSilence is how long an actor without a permit may be silent.
+	MaxSilence = 3 * time.Second
+)
+
+// Patience returns how long an actor with a permit may be silent. No permit lasts longer.
+func Patience(ttl time.Duration) time.Duration { return max(ttl, MaxSilence) }
+
+// Start names one start of a command. A program has one command at a time, and counts its starts.
+type Start struct {
+	Program string
+	Number  uint64
+}
+
+// Commands are the commands of one candidate. The zero value has none.
+type Commands struct {
+	// TTL is that of the lease.
+	TTL time.Duration
+
+	permits     []permit // one for each program
+	connections []connection
+	// holds are the programs of a release without permits that have a command. Each one keeps a
+	// request open for as long as its command lives.
+	holds []string
+}
+
+// permit is for the latest start of a program.
+type permit struct {
+	Start
+
+	until   time.Duration // the command is dead by then, unless it asks again
+	stopped bool
+}
+
+func (p permit) acts(now time.Duration) bool { return !p.stopped && now < p.until }
+
+// connection is an open request of a podlease exec.
+type connection struct {
+	program string
+	beats   bool          // the program sends heartbeats
+	heard   time.Duration // the last one
+}
+
+// Grant records that a command lives or is about to start. The caller reads the candidate's state
+// afterwards, and replies with it. The command counts its time from before its request, so its
+// deadline is at most a TTL from now. Grant returns false if too many commands may run.
+func (c *Commands) Grant(now time.Duration, s Start) bool {
+	p := c.permitOf(now, s)
+	if p != nil && p.Number == s.Number {
+		p.until = now + Patience(c.TTL)
+	}
+	return p != nil
+}
+
+// Confirm records that all processes of a start are gone, or that none will begin.
+func (c *Commands) Confirm(now time.Duration, s Start) {
+	if p := c.permitOf(now, s); p != nil && p.Number == s.Number {
+		p.stopped = true
+	}
+}
+
+// ConfirmAll is Confirm for each start of a program whose container has ended.
+func (c *Commands) ConfirmAll(now time.Duration, program string) {
+	c.Confirm(now, Start{program, math.MaxUint64})
+}
+
+// permitOf returns the program's permit, or nil if there is no room. It is for a later start than s
+// if a message has been overtaken.
+func (c *Commands) permitOf(now time.Duration, s Start) *permit {
+	i := slices.IndexFunc(c.permits, func(p permit) bool { return p.Program == s.Program })
+	if i < 0 && len(c.permits) == maxPrograms {
+		c.permits = slices.DeleteFunc(c.permits, func(p permit) bool { return !p.acts(now) })
+	}
+	switch {
+	case i < 0 && len(c.permits) == maxPrograms:
+		return nil
+	case i < 0:
+		i, c.permits = len(c.permits), append(c.permits, permit{Start: s})
+	case c.permits[i].Number < s.Number:
+		c.permits[i] = permit{Start: s}
+	}
+	return &c.permits[i]
+}
+
+// Connect counts a program as connected until Disconnect. It returns false if too many are.
+func (c *Commands) Connect(program string) bool {
+	if len(c.connections) == maxPrograms {
+		return false
+	}
+	c.connections = append(c.connections, connection{program: program})
+	return true
+}
+
+// Disconnect ends one connection of a program. That says nothing about its command.
+func (c *Commands) Disconnect(program string) {
+	if i := slices.IndexFunc(c.connections, func(o connection) bool { return o.program == program }); i >= 0 {
+		c.connections = slices.Delete(c.connections, i, i+1)
+	}
+}
+
+// Beat records a heartbeat. After its first one, a program must keep sending them.
+func (c *Commands) Beat(now time.Duration, program string) {
+	for i, o := range c.connections {
+		if o.program == program {
+			c.connections[i] = connection{program: program, beats: true, heard: now}
+		}
+	}
+}
+
+// Hold counts the command of a program without permits as living until EndHold. It returns false if
+// too many do.
+func (c *Commands) Hold(program string) bool {
+	if len(c.holds) == maxPrograms {
+		return false
+	}
+	c.holds = append(c.holds, program)
+	return true
+}
+
+// EndHold ends one Hold.
+func (c *Commands) EndHold(program string) {
+	if i := slices.Index(c.holds, program); i >= 0 {
+		c.holds = slices.Delete(c.holds, i, i+1)
+	}
+}
+
+func (c *Commands) permitted(now time.Duration) bool {
+	return slices.ContainsFunc(c.permits, func(p permit) bool { return p.acts(now) })
+}
+
+// Live reports whether a command may act.
+func (c *Commands) Live(now time.Duration) bool { return c.permitted(now) || len(c.holds) > 0 }
+
+// Present reports whether a podlease exec is connected, or has a permit.
+func (c *Commands) Present(now time.Duration) bool { return len(c.connections) > 0 || c.permitted(now) }
+
+// Frozen reports whether no command lives, and none can start because no program answers.
+func (c *Commands) Frozen(now time.Duration) bool {
+	answers := func(o connection) bool { return !o.beats || now < o.heard+MaxSilence }
+	return !c.Live(now) && len(c.connections) > 0 && !slices.ContainsFunc(c.connections, answers)
+}
+
+// OthersRun reports whether a command may run although this program has reported the end of one. A
+// program that is not connected has been restarted, or will be. An empty name is not a podlease exec
+// but the user, who knows.
+func (c *Commands) OthersRun(now time.Duration, program string) bool {
+	return program != "" && (c.permitted(now) || len(c.connections) == 0 ||
+		slices.ContainsFunc(c.connections, func(o connection) bool { return o.program != program }) ||
+		slices.ContainsFunc(c.holds, func(other string) bool { return other != program }))
+}

@@ -1,0 +1,57 @@
+package permits_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/permits"
+)
+
+const s = time.Second
+
+var first, second = permits.Start{Program: "a", Number: 1}, permits.Start{Program: "a", Number: 2}
+
+func TestAPermitLastsATTLAndAtLeastThreeSeconds(t *testing.T) {
+	for ttl, lasts := range map[time.Duration]time.Duration{10 * s: 10 * s, s: 3 * s} {
+		c := permits.Commands{TTL: ttl}
+		c.Connect("a")
+		c.Grant(s, first)
+		c.Disconnect("a")
+		if end := s + lasts; !c.Live(end-1) || !c.Present(end-1) || c.Live(end) || c.Present(end) {
+			t.Errorf("TTL %v: the permit does not end after %v", ttl, lasts)
+		}
+	}
+}
+
+func TestALateMessageChangesNothing(t *testing.T) {
+	c := permits.Commands{TTL: 10 * s}
+	c.Connect("a")
+	c.Confirm(s, first)
+	if c.Grant(s, first); c.Live(s) {
+		t.Error("a request that the confirmation has overtaken delays the release")
+	}
+	c.Grant(2*s, second)
+	if c.Confirm(2*s, first); !c.Live(2*s) || !c.OthersRun(2*s, "a") {
+		t.Error("the confirmation for an earlier start counts for the next one")
+	}
+	c.ConfirmAll(3*s, "a")
+	if c.Grant(3*s, permits.Start{Program: "a", Number: 3}); c.Live(3 * s) {
+		t.Error("a request from a container that has ended delays the release")
+	}
+}
+
+func TestPermitsAreBoundedAndNoneIsForgotten(t *testing.T) {
+	c, granted := permits.Commands{TTL: 10 * s}, 0
+	for n := range 100 {
+		if c.Grant(s, permits.Start{Program: fmt.Sprint(n), Number: 1}) {
+			granted++
+		}
+	}
+	if granted != 8 {
+		t.Errorf("%d permits, want 8", granted)
+	}
+	if c.ConfirmAll(s, "0"); !c.Grant(s, first) {
+		t.Error("a stopped command still takes room")
+	}
+}
