@@ -1,0 +1,231 @@
+package podsim_test
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/internal/candidate"
+)
+
+// faultsLast is how long a scene has faults.
+const faultsLast = 60 * s
+
+// fault is one thing that can happen to a Pod.
+type fault struct {
+	name   string
+	weight int
+	do     func(p *pod)
+}
+
+func ordering(name string, weight int, e candidate.Event) fault {
+	return fault{name, weight, func(p *pod) {
+		c := p.sidecar
+		c.in(p.latency(), func() { c.order(e) })
+	}}
+}
+
+func lasting(name string, weight int, count func(*pod) *int) fault {
+	return fault{name, weight, func(p *pod) {
+		*count(p)++
+		p.disturbed()
+		over := false
+		end := func() {
+			if !over {
+				over = true
+				p.disturbed()
+				*count(p)--
+			}
+		}
+		p.after(p.duration(), end)
+		p.repairs = append(p.repairs, end)
+	}}
+}
+
+func faults() []fault {
+	stepDown := ordering("step down", 8, candidate.Event{Kind: candidate.StepDown, Rest: 2 * s})
+	late := lasting("messages are late", 5, func(p *pod) *int { return &p.slow })
+	return []fault{
+		stepDown, late,
+		ordering("abdicate", 3, candidate.Event{Kind: candidate.Abdicate, Rest: s}),
+		ordering("pause", 2, candidate.Event{Kind: candidate.Pause}),
+		ordering("drain", 3, candidate.Event{Kind: candidate.Drain}),
+		ordering("resume", 8, candidate.Event{Kind: candidate.Resume}),
+		lasting("cut off from the nodes", 4, func(p *pod) *int { return &p.cutOff }),
+		lasting("connections are refused", 4, func(p *pod) *int { return &p.refuses }),
+		{"the lease ends early", 5, func(p *pod) { p.disturbed(); p.sidecar.deliver(p.sidecar.loseEarly) }},
+		{"connections are closed", 5, (*pod).closeConnections},
+		{"a process freezes", 12, func(p *pod) { p.anyProcess().freeze(p.duration()) }},
+		{"a process is killed", 5, func(p *pod) { p.anyProcess().kill() }},
+		{"a trap", 10, (*pod).setTrap},
+		{"a trap in the next holder", 5, func(p *pod) { pick(p.world, p.pods...).setTrap(); stepDown.do(p) }},
+		{"messages are late in the next holder", 5, func(p *pod) { late.do(pick(p.world, p.pods...)); stepDown.do(p) }},
+		{"the container is paused", 2, func(p *pod) { p.pauseContainer(p.duration()) }},
+		{"the Pod is deleted", 3, (*pod).delete},
+		{"only the sidecar gets SIGTERM", 2, (*pod).restartSidecar},
+		{"a signal", 4, (*pod).anySignal},
+		{"the command exits", 3, (*pod).exitCommand},
+	}
+}
+
+func (p *pod) duration() time.Duration {
+	return p.upTo(pick(p.world, p.times.StopBudget, p.times.TTL, 3*p.times.TTL))
+}
+
+// anyProcess may return one that has ended.
+func (p *pod) anyProcess() *process {
+	all := []*process{p.sidecar.process}
+	if p.guard != nil {
+		all = append(all, p.guard.process, p.guard.process)
+	}
+	if p.keeper != nil {
+		all = append(all, p.keeper.process)
+	}
+	if p.forwarder != nil {
+		all = append(all, p.forwarder.process, p.forwarder.process)
+	}
+	return pick(p.world, all...)
+}
+
+func (p *pod) closeConnections() {
+	p.disturbed()
+	if p.guard != nil {
+		p.guard.disconnect()
+	}
+	if p.forwarder != nil {
+		p.forwarder.link.close()
+	}
+}
+
+// setTrap lets a fault hit a process beside one of its next effects. Such windows are too short for
+// a fault at a random time.
+func (p *pod) setTrap() {
+	p.trap = func(victim *process) {
+		if p.chance(20) {
+			victim.kill()
+			return
+		}
+		victim.freeze(p.duration())
+		if p.chance(60) {
+			p.after(p.upTo(pick(p.world, ms, s)), func() { p.inject(p) })
+		}
+	}
+}
+
+func (p *pod) pauseContainer(d time.Duration) {
+	if p.guard == nil {
+		return
+	}
+	p.guard.freeze(d)
+	if p.keeper != nil {
+		p.keeper.freeze(d)
+	}
+	for _, c := range p.commands {
+		c.pausedTill = max(c.pausedTill, p.now+d)
+	}
+}
+
+// restartSidecar is what the kubelet does after a failed liveness probe. Only beside podlease exec
+// and a forwarder can the sidecar know that its workload still runs.
+func (p *pod) restartSidecar() {
+	if p.mode != restarts {
+		c := p.sidecar
+		p.stopSidecar()
+		p.after(p.grace+2*s, c.kill)
+	}
+}
+
+func (p *pod) anySignal() {
+	if p.mode.hasExec() {
+		p.signalApp(pick(p.world, syscall.SIGUSR1, syscall.SIGUSR1, syscall.SIGHUP, syscall.SIGTERM))
+	}
+}
+
+func (p *pod) exitCommand() {
+	for _, c := range p.commands {
+		c.exit(pick(p.world, 0, 1))
+	}
+}
+
+// target prefers the holder.
+func (w *world) target() *pod {
+	for _, p := range w.pods {
+		if p.sidecar.lease != nil && p.sidecar.lease == w.lock.last && w.chance(75) {
+			return p
+		}
+	}
+	return pick(w, w.pods...)
+}
+
+func (w *world) inject(p *pod) {
+	if w.calm || p.removed {
+		return
+	}
+	all, total := w.faults, 0
+	for _, f := range all {
+		total += f.weight
+	}
+	n := w.rng.IntN(total)
+	for _, f := range all {
+		if n -= f.weight; n < 0 {
+			p.note("--- %s", f.name)
+			f.do(p)
+			return
+		}
+	}
+}
+
+// runFaults draws faults in bursts, because most overlaps need two or three at once.
+func (w *world) runFaults() {
+	for end := w.now + faultsLast; w.now < end && w.failure == ""; {
+		p := w.target()
+		for range pick(w, 1, 2, 3, 4) {
+			w.inject(p)
+			w.runUntil(w.now + w.upTo(pick(w, 10*ms, s, w.times.TTL/2)))
+		}
+		w.runUntil(w.now + w.upTo(w.times.TTL))
+	}
+}
+
+// runStalls stops the app's container again and again, for almost as long as a permit lasts.
+func (w *world) runStalls() {
+	t := w.times
+	longest := t.TTL - t.TTL/100 - t.StopBudget - t.RenewInterval - t.StopBudget/10 - 50*ms
+	for w.runUntil(w.now + s); w.now < boot+faultsLast && w.failure == ""; {
+		d := w.upTo(longest)
+		w.target().pauseContainer(d)
+		w.runUntil(w.now + d + s)
+	}
+}
+
+// endFaults repairs all Pods. In half of the scenes, one stays broken: its processes neither
+// thaw nor restart.
+func (w *world) endFaults() {
+	w.note("--- the faults end")
+	w.calm = true
+	if p := w.target(); w.chance(50) && !w.stallsOnly {
+		p.note("stays broken")
+		p.stuck = true
+		if w.chance(50) {
+			p.anyProcess().freeze(s)
+		}
+		p.pausedForGood = len(p.commands) > 0 && p.commands[len(p.commands)-1].pausedTill > w.now
+	}
+	for _, p := range w.everyPod {
+		p.trap = nil
+		for _, c := range p.commands {
+			c.pausedTill = 0
+		}
+		for _, repair := range p.repairs {
+			repair()
+		}
+	}
+}
+
+// resumeAll is an operator who takes back the orders, and ends each back-off.
+func (w *world) resumeAll() {
+	for _, p := range w.pods {
+		if c := p.sidecar; p.deletedAt == 0 {
+			c.in(0, func() { c.order(candidate.Event{Kind: candidate.Resume}) })
+		}
+	}
+}

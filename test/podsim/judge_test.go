@@ -1,0 +1,133 @@
+package podsim_test
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/permits"
+)
+
+// This file has the rules. They look only at what apps do and get.
+
+// reaction is how long a process may take to act after it has thawed.
+const reaction = 20 * ms
+
+// disturbed notes a fault of a process, a connection or the lease.
+func (p *pod) disturbed() { p.disturbedAt = p.now }
+
+// undisturbed reports whether no fault has hit the Pod since a time.
+func (p *pod) undisturbed(since time.Duration) bool {
+	frozen := !p.sidecar.runs() || !p.guard.runs() || p.keeper.frozen > 0
+	return !frozen && p.cutOff+p.slow+p.refuses == 0 && p.disturbedAt < since-p.times.TTL
+}
+
+// watch notes which limits of docs/guarantees.md apply to a command.
+func (c *command) watch() {
+	k := c.keeper
+	unguarded := !k.runs() && !k.guard.runs()
+	if unguarded {
+		c.guardedAt = c.now + reaction
+	}
+	// The lease stays only while the sidecar can hear of the command, and can renew.
+	l := c.lease
+	kept := c.sidecar.runs() && l != nil && c.sidecar.lease == l && l.renews && (c.now < l.heldTill || l.released)
+	c.unheard = c.unheard || unguarded || c.slow+c.refuses > 0 || !kept
+}
+
+// excused reports whether podlease exec cannot kill the command.
+func (c *command) excused() bool {
+	return c.now < c.guardedAt || c.unkillable && !c.main && c.unheard
+}
+
+// acts reports whether the Pod acts, and whether a limit of the guarantees covers that.
+func (p *pod) acts() (acts, excused bool) {
+	excused = true
+	p.commands = slices.DeleteFunc(p.commands, func(c *command) bool { return !c.lives() })
+	for _, c := range p.commands {
+		if c.watch(); c.acts() {
+			acts, excused = true, excused && c.excused()
+		}
+	}
+	if p.forwarder != nil && p.forwarder.open {
+		return true, false
+	}
+	if p.app != nil && p.app.works { // Kubernetes restarts it only after an exit, and not in a deleted Pod
+		if !p.sidecar.runs() && (p.sidecar.lives() || p.deletedAt != 0) {
+			p.app.unguarded = true
+		}
+		return true, p.app.unguarded
+	}
+	return acts, excused
+}
+
+// judgeExclusion checks that two Pods never act at once.
+func (w *world) judgeExclusion() {
+	var first *pod
+	for _, p := range w.pods {
+		if acts, excused := p.acts(); acts && !excused {
+			if first != nil {
+				w.fail("two Pods act: %s and %s", first.name, p.name)
+			}
+			first = p
+		}
+	}
+}
+
+// judgeKill checks that SIGKILL never comes without the stop signal, unless a fault has used up the
+// time for it.
+func (c *command) judgeKill() {
+	if c.stopSignal == 0 && c.keeper.runs() && c.keeper.guard.runs() && c.frozenAt < c.began {
+		c.fail("the command of %s gets SIGKILL without its stop signal", c.name)
+	}
+	if c.plannedAt > c.began && c.undisturbed(c.began) && c.now < c.plannedAt+c.grace-reaction {
+		c.fail("the command of %s gets SIGKILL within its grace period", c.name)
+	}
+}
+
+// judgeStopSignal checks that podlease adds no second stop signal.
+func (c *command) judgeStopSignal() {
+	if c.stopSignal > max(c.sigterms, 1) {
+		c.fail("the command of %s gets its stop signal twice", c.name)
+	}
+}
+
+// works reports whether the Pod's app does its work, and clients reach it.
+func (p *pod) works() bool {
+	runs := slices.ContainsFunc(p.commands, func(c *command) bool { return c.main && c.acts() })
+	reached := p.forwarder != nil && p.forwarder.runs() && p.forwarder.open
+	works := p.app != nil && p.app.works
+	return [...]bool{worker: runs, server: runs && reached, forwarded: reached, restarts: works}[p.mode]
+}
+
+// recovery is how long after the last fault a Pod must work, whatever has happened before. Late
+// messages arrive, a silent actor counts as gone, a command uses its grace period, the app gets its
+// stop budget, and the kubelet replaces a container.
+func (w *world) recovery() time.Duration {
+	return w.times.TTL + permits.Patience(w.times.TTL) + w.grace + 2*w.times.StopBudget + 2*maxRestart + 2*s
+}
+
+// judgeProgress checks that a Pod works within that time, and keeps working.
+func (w *world) judgeProgress() {
+	const steady = 5 * s
+	var since time.Duration
+	for limit := w.now + w.recovery(); w.failure == "" && (since == 0 || w.now < since+steady); {
+		w.resumeAll()
+		w.runUntil(w.now + 500*ms)
+		switch {
+		case slices.ContainsFunc(w.pods, (*pod).works):
+			since = cmp.Or(since, w.now)
+		case w.now > limit:
+			w.fail("no Pod works %v after the last fault", w.recovery())
+		default:
+			since = 0
+		}
+	}
+}
+
+// judgeStalls checks that an app at its CPU limit keeps its term, and its command.
+func (w *world) judgeStalls() {
+	if w.lock.terms != 1 || w.starts != 1 {
+		w.fail("short stalls have cost a term: %d terms and %d starts", w.lock.terms, w.starts)
+	}
+}

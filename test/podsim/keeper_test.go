@@ -1,0 +1,111 @@
+package podsim_test
+
+import (
+	"syscall"
+
+	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/exec/stopping"
+	"github.com/podlease/podlease/internal/lease/permits"
+)
+
+const keeperName = "keeper"
+
+// status is a message from the keeper to its guard.
+type status struct {
+	started, tooLate, exited, gone bool
+	result                         guard.Result
+}
+
+// keeper drives a stopping.Machine as the process lease-keeper does.
+type keeper struct {
+	*process
+
+	guard   *guardProcess
+	machine *stopping.Machine
+	start   permits.Start
+	orders  []stopping.Order // unread
+	status  status
+	command *command // nil before its start
+}
+
+func (g *guardProcess) startKeeper(first stopping.Order) *keeper {
+	k := &keeper{
+		guard: g, start: permits.Start{Program: g.id, Number: g.start.Number}, orders: []stopping.Order{first},
+		machine: stopping.New(stopping.Settings{Stop: syscall.SIGTERM, Patience: pick(g.world, 0, 50*ms)}),
+	}
+	k.process, g.pod.keeper = g.newProcess(keeperName, k.ended), k
+	k.in(g.upTo(10*ms), func() { k.step(stopping.Event{}) })
+	return k
+}
+
+// ended does what the kernel does when the keeper has exited. The guard reads its last status first.
+func (k *keeper) ended() {
+	k.command.signalMain(syscall.SIGKILL)
+	k.guard.deliver(func() { k.guard.keeperEnded(k) })
+}
+
+func (k *keeper) send(o stopping.Order) {
+	if k != nil {
+		k.orders = append(k.orders, o)
+		k.in(0, func() { k.step(stopping.Event{}) })
+	}
+}
+
+func (k *keeper) step(e stopping.Event) {
+	if k.status.gone {
+		return
+	}
+	if c := k.command; c != nil && !c.main && !k.status.exited {
+		k.status.exited, k.status.result.Code, k.status.result.Signalled = true, c.code, c.code > 128
+		e.Exited, e.Signalled = true, c.code > 128
+	}
+	if k.status.started && !k.command.lives() {
+		k.finish()
+		return
+	}
+	e.Orders, k.orders, e.GuardDied = k.orders, nil, k.guard.dead
+	for _, effect := range k.machine.Step(k.now, e) {
+		k.do(effect)
+	}
+	k.then(k.report)
+	k.wakeAt(k.machine.Wake(), func() { k.step(stopping.Event{}) })
+}
+
+func (k *keeper) report() {
+	st := k.status
+	k.guard.deliver(func() { k.guard.keeperReports(k, st) })
+}
+
+func (k *keeper) do(e stopping.Effect) {
+	switch e.Kind {
+	case stopping.Start:
+		k.act("start the command", func() { k.command, k.status.started = k.startCommand(), true })
+	case stopping.Refuse:
+		k.act("refuse the start", func() { k.status.tooLate = true; k.finish() })
+	case stopping.Interrupt:
+		k.then(func() { k.status.result.Interrupted = true })
+	case stopping.Signal:
+		k.act(e.Signal.String(), func() { k.command.signalMain(e.Signal) })
+	case stopping.SignalRest:
+		k.act("SIGTERM to the rest", func() { k.command.signalRest(syscall.SIGTERM) })
+	case stopping.KillAll:
+		k.then(func() { k.command.signalAll(syscall.SIGKILL) })
+	case stopping.Report:
+		k.then(func() { k.tell(func(c *sidecar) { c.commands.Grant(c.now, k.start) }, func() {}) })
+	case stopping.SuspendAll, stopping.ContinueAll: // no scene has a terminal
+	}
+}
+
+func (k *keeper) tell(handle func(*sidecar), done func()) {
+	k.request(requestTimeout, func(c *sidecar) guard.Reply {
+		handle(c)
+		return c.reply()
+	}, func(guard.Reply) { done() })
+}
+
+// finish confirms the stop itself unless the guard answers in time, which ends the keeper.
+func (k *keeper) finish() {
+	k.status.gone = true
+	k.act("report that all is gone", k.report)
+	k.in(250*ms, func() { k.tell(func(c *sidecar) { c.commands.Confirm(c.now, k.start) }, k.end) })
+}

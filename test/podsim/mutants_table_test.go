@@ -1,0 +1,88 @@
+package podsim_test
+
+// The harms.
+const (
+	overlap = "two Pods act"
+	outage  = "no Pod works"
+)
+
+const (
+	actorsFile   = "internal/candidate/actors.go"
+	commandsFile = "internal/lease/permits/commands.go"
+	runningFile  = "internal/exec/guard/running.go"
+	stoppingFile = "internal/exec/stopping/stopping.go"
+	forwardsFile = "internal/sidecar/forwarding/permits.go"
+	routingFile  = "internal/forwarder/routing/machine.go"
+)
+
+func mutants() []mutant {
+	return []mutant{
+		// The candidate.
+		{"a hand-over restarts no app", overlap, "restarts", edit(actorsFile,
+			`m.now >= goneBy && m.Unstopped() && !m.stepsDownOnDelete()`, `false`)},
+		{"a release follows a loss although the command lives", overlap, "", edit(actorsFile,
+			`if m.term.reportedStopped {
+		return 0
+	}
+	return m.untilItEnds(Command)`, `if m.term.reportedStopped || m.term.lost {
+		return 0
+	}
+	return m.untilItEnds(Command)`)},
+		{"the function of Lead has no timer of its own", overlap, "lead", edit("pkg/election/effects.go",
+			`c.awaitEnd(ctx, lease)`, ``)},
+		{"the function of Lead does not learn of a loss after a planned end", overlap, "lead",
+			edit("pkg/election/lead.go", `c.cancelLease != nil && !c.machine.Holding()`,
+				`c.cancelLease != nil && c.cancelWork != nil && !c.machine.Holding()`)},
+		{"a loss after a planned end counts as a release", "no event says so", "lead",
+			edit("internal/candidate/events.go", ` || m.acts[Work]`, ``)},
+
+		// The sidecar's side of the command.
+		{"a closed connection confirms the stop", overlap, "", edit(commandsFile,
+			`func (c *Commands) Disconnect(program string) {`,
+			`func (c *Commands) Disconnect(program string) {
+	c.permits = slices.DeleteFunc(c.permits, func(p permit) bool { return p.Program == program })`)},
+		{"a silent podlease exec keeps the lease", outage, "", edit(commandsFile,
+			`!p.stopped && now < p.until`, `!p.stopped`)},
+		{"the sidecar forgets a permit before its deadline", overlap, "", edit(commandsFile,
+			`p.until = now + Patience(c.TTL)`, `p.until = now + c.TTL/4`)},
+		{"three seconds of silence end a term", "short stalls", "", edit(commandsFile,
+			`p.until = now + Patience(c.TTL)`, `p.until = now + MaxSilence`)},
+		{"a frozen standby takes the lease", outage, "", edit(commandsFile,
+			`!o.beats || now < o.heard+MaxSilence`, `true`)},
+
+		// The guard.
+		{"the command starts without a permit", overlap, "", edit("internal/exec/guard/wait.go",
+			`		m.emit(Effect{Kind: Begin, Start: m.start})`, `		m.launch(a)`)},
+		{"a permit counts from its arrival", overlap, "", edit("internal/exec/guard/machine.go",
+			`	m.exits.note(now, e)`, `	e.Reply.Sent = now
+	m.exits.note(now, e)`)},
+		{"the guard relies on its keeper", overlap, "", edit(runningFile, `		m.emit(Effect{Kind: Kill})`, ``)},
+		{"the guard ignores the grace period", "within its grace period", "", edit(runningFile,
+			`case granted && a.FinishFor > 0:`, `case false:`)},
+		{"the guard confirms the stop when the first process exits", overlap, "", edit(runningFile,
+			`		m.commandExited(e.Result)`, `		m.commandGone(e.Result, nil)
+		return`)},
+
+		// The keeper.
+		{"the keeper relies on its guard", overlap, "", edit(stoppingFile, `		m.emit(KillAll)`, ``)},
+		{"the keeper does not report for a frozen guard", overlap, "", edit(stoppingFile, `		m.emit(Report)`, ``)},
+		{"another signal replaces the stop signal", "without its stop signal", "", edit(stoppingFile,
+			` || m.stop == askedOtherwise && m.now >= m.schedule.SignalAll`, ``)},
+		{"the kubelet's stop signal follows the keeper's", "twice", "", edit(stoppingFile,
+			`case sig == m.Stop && m.stop == askedByKeeper:`, `case false:`)},
+
+		// The forwarder, and the sidecar's side of it.
+		{"a closed link confirms the forwarder's stop", overlap, "forwarded", edit(forwardsFile,
+			`max(p.earlierUntil, p.grantedUntil)`, `0`)},
+		{"a report for an earlier order confirms the stop", overlap, "forwarded", edit(forwardsFile,
+			`!report.Passing && report.Order >= p.granted`, `!report.Passing`)},
+		{"a permit for the forwarder is sent after the release", overlap, "forwarded", edit(forwardsFile,
+			`return s.term() == u.Term && s.Active() == u.active`, `return s.term() == u.Term || true`)},
+		{"a silent forwarder keeps the lease", outage, "forwarded", edit(forwardsFile,
+			`case active && now < p.heard+permits.Patience(p.ttl):`, `case active:`)},
+		{"no timer kills a frozen forwarder", overlap, "forwarded", edit(routingFile,
+			`d.OpenTerm, d.KillAt = m.permit.Term, s.KillForwarder`, `d.OpenTerm = m.permit.Term`)},
+		{"the forwarder confirms its stop beside an open connection", overlap, "forwarded", edit(routingFile,
+			`return open || d.Route.Target.Opens()`, `return d.Route.Target.Opens()`)},
+	}
+}

@@ -1,0 +1,257 @@
+package podsim_test
+
+import (
+	"slices"
+	"time"
+
+	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/forwarder/protocol"
+	"github.com/podlease/podlease/internal/lease/permits"
+	"github.com/podlease/podlease/internal/sidecar/forwarding"
+	"github.com/podlease/podlease/pkg/election"
+)
+
+// sidecar drives its three machines as pkg/election, statusapi and forwarding do.
+type sidecar struct {
+	*process
+
+	machine  *candidate.Machine
+	commands permits.Commands
+	permits  *forwarding.Permits // nil without a forwarder
+
+	lease      *lease
+	contending bool
+	attempts   int
+	signalled  bool
+	shown      election.Leadership
+	deleted    bool  // the hook has run
+	link       *link // to the forwarder
+
+	updateAt              time.Duration // of the next update for the forwarder
+	updating, updateAgain bool
+	permitted             bool // the last update had a permit
+}
+
+func (p *pod) startSidecar() {
+	c := &sidecar{commands: permits.Commands{TTL: p.times.TTL}}
+	c.process, p.sidecar = p.newProcess("sidecar", p.sidecarEnded), c
+	c.machine = candidate.New(candidate.Settings{
+		StopBudget: p.times.StopBudget, Grace: p.grace, DrainTimeout: 25 * s, Retry: 200 * ms,
+		NativeSidecar: !p.mode.hasExec(), SeesWorkload: p.mode.hasExec(),
+		Forwards: p.mode.hasForward(), Restarts: p.mode == restarts,
+	})
+	if p.mode.hasForward() {
+		c.permits = forwarding.NewPermits(forwarding.Settings{
+			TTL: p.times.TTL, RenewInterval: p.times.RenewInterval, StopBudget: p.times.StopBudget, StepsDown: true,
+		})
+	}
+	c.observe()
+	c.step(candidate.Event{Kind: candidate.Start, Orders: p.kept})
+	c.every(200*ms, c.observe)
+	c.every(p.times.RenewInterval, c.renew)
+	c.in(0, func() {})
+}
+
+func (c *sidecar) tick() { c.step(candidate.Event{Kind: candidate.Tick}) }
+
+// step returns the state after the event.
+func (c *sidecar) step(e candidate.Event) election.Leadership {
+	c.see(candidate.Command, c.commands.Live(c.now))
+	c.see(candidate.Forwarder, c.permits != nil && c.permits.Passing(c.now))
+	active := c.machine.Phase() == candidate.Active
+	c.apply(e)
+	if active && c.machine.Phase() != candidate.Active {
+		c.noteEnd(e)
+	}
+	if c.remaining() == 0 && c.machine.Holding() {
+		c.apply(candidate.Event{Kind: candidate.LeaseLost, Reason: "lost"})
+	}
+	wake := c.machine.Wake()
+	if c.remaining() > 0 {
+		wake = min(wake, c.lease.heldTill)
+	}
+	if wake < c.now+s { // a later one waits for the next observation
+		c.wakeAt(wake, c.tick)
+	}
+	l := c.leadership()
+	if shown := l.WithoutTimes(); shown != c.shown {
+		c.shown = shown
+		c.changed()
+	}
+	return l
+}
+
+// noteEnd remembers for the rules whether an order has ended the term.
+func (c *sidecar) noteEnd(e candidate.Event) {
+	c.plannedAt = 0
+	if slices.Contains([]candidate.EventKind{candidate.StepDown, candidate.Pause, candidate.Drain}, e.Kind) {
+		c.plannedAt = c.now
+	}
+}
+
+func (c *sidecar) see(actor candidate.Actor, acts bool) {
+	if acts != c.machine.Acts(actor) {
+		c.apply(candidate.Event{Kind: candidate.ActorSeen, Actor: actor, Acts: acts})
+	}
+}
+
+func (c *sidecar) leadership() election.Leadership {
+	m := c.machine
+	l := election.Leadership{
+		Role: election.Standby, State: m.Status(candidate.Status{}).State, Draining: m.Draining(), Retired: m.Retired(),
+	}
+	if c.remaining() > 0 {
+		l.Term = c.lease.term
+	}
+	if m.Phase() == candidate.Active {
+		l.Role, l.ValidFor = election.Active, c.remaining()
+	}
+	if left := m.FinishFor(); left > 0 {
+		l.Finishing, l.FinishFor, l.HeldFor = true, left, c.remaining()
+	}
+	return l
+}
+
+func (c *sidecar) apply(e candidate.Event) {
+	for _, effect := range c.machine.Step(c.now, e) {
+		c.do(effect)
+	}
+	if c.machine.Phase() == candidate.Closed {
+		c.in(0, c.end)
+	}
+}
+
+func (c *sidecar) do(e candidate.Effect) {
+	done := func() { c.in(c.upTo(20*ms), func() { c.step(candidate.Event{Kind: candidate.Done, Job: e.Job}) }) }
+	switch l := c.lease; e.Kind {
+	case candidate.Publish:
+		c.act("publish", done)
+	case candidate.Release:
+		c.act("release", func() { c.release(l); done() })
+	case candidate.Contend:
+		c.act("contend", func() { c.contending = true; c.retryIn(0) })
+	case candidate.StopContending:
+		c.then(c.stopContending)
+	case candidate.Renew:
+		c.act("renew", func() { l.renews = true })
+	case candidate.LetExpire, candidate.Restart:
+		c.act("let the lease expire", func() { l.renews = false })
+	case candidate.KeepOrders:
+		c.then(func() { c.kept = e.Orders })
+	case candidate.PhaseChanged:
+		c.note("sidecar: %s", e.Reason)
+	case candidate.Fault:
+		c.fail("undefined transition: %s", e.Reason)
+	default: // for people
+	}
+}
+
+func (c *sidecar) stopContending() {
+	if c.contending {
+		c.contending = false
+		c.step(candidate.Event{Kind: candidate.ContendingEnded})
+	}
+}
+
+func (c *sidecar) observe() {
+	e := candidate.Event{Kind: candidate.Observed, Stopped: c.machine.Phase() == candidate.Stopping}
+	if c.mode.hasExec() && !c.commands.Present(c.now) || c.commands.Frozen(c.now) {
+		e.Workload = candidate.Status{State: candidate.StateNoCommand, Reason: "no command"}
+	}
+	if c.permits != nil && c.permits.Obstacle(c.now) != "" {
+		e.Workload = candidate.Status{State: candidate.StateNoForwarder, Reason: "no forwarder"}
+	}
+	c.step(e)
+}
+
+// order follows an order unless the machine refuses it.
+func (c *sidecar) order(e candidate.Event) {
+	if c.tick(); c.machine.Refusal(e) == "" {
+		c.step(e)
+	}
+}
+
+// changed passes a change of the leadership to those who watch it.
+func (c *sidecar) changed() {
+	if g := c.guard; g != nil && g.connectedTo == c {
+		g.in(c.latency(), g.askSoon)
+	}
+	if c.permits != nil {
+		c.in(0, c.updateForwarder)
+	}
+}
+
+// reply is the state as podlease exec gets it.
+func (c *sidecar) reply() guard.Reply {
+	l := c.step(candidate.Event{Kind: candidate.Tick})
+	a := guard.ReplyOf(l)
+	a.StopBudget, a.GracePeriod, a.Forwards = c.times.StopBudget, c.machine.Grace(), c.permits != nil
+	a.PodEnds = l.Retired || l.Draining && c.deleted
+	return a
+}
+
+// commandEnded handles the guard's report of an end.
+func (c *sidecar) commandEnded(start permits.Start, outcome guard.Outcome) {
+	c.commands.Confirm(c.now, start)
+	switch othersRun := c.commands.OthersRun(c.now, start.Program); {
+	case outcome != guard.Interrupted:
+		c.order(candidate.Event{Kind: candidate.CommandEnded, Failed: outcome == guard.Failed, OthersRun: othersRun})
+	case !othersRun:
+		c.order(candidate.Event{Kind: candidate.StoppedActing})
+	}
+}
+
+func (c *sidecar) facts() forwarding.Facts {
+	return forwarding.Facts{
+		Leadership: c.step(candidate.Event{Kind: candidate.Tick}), HasCommand: c.commands.Live(c.now), Grace: c.grace,
+	}
+}
+
+// updateForwarder takes three steps. The sidecar's other goroutines may run between them.
+func (c *sidecar) updateForwarder() {
+	if c.updating {
+		c.updateAgain = true
+		return
+	}
+	c.updating = true
+	now, facts := c.now, c.facts()
+	c.in(c.preemption(facts.Active() && !c.permitted), func() {
+		u, l := c.permits.Update(now, facts), c.link
+		c.permitted = u.Term != ""
+		c.in(c.preemption(false), func() {
+			if u.Due && c.permits.Stands(u, c.facts()) && l != nil {
+				l.sendOrder(u.Order)
+			}
+			c.updated(u.Next)
+		})
+	})
+}
+
+func (c *sidecar) updated(next time.Duration) {
+	if c.updating = false; c.updateAgain {
+		c.updateAgain = false
+		c.updateForwarder()
+	} else if next != c.updateAt {
+		c.updateAt = next
+		c.in(next-c.now, c.updateForwarder)
+	}
+}
+
+func (c *sidecar) forwarderReports(r protocol.Report) {
+	c.permits.Receive(c.now, r)
+	c.updateForwarder()
+}
+
+// preemption is how long one goroutine waits while the others run. It is more likely at a critical
+// moment, and another fault then follows.
+func (c *sidecar) preemption(critical bool) time.Duration {
+	switch {
+	case critical && !c.calm && !c.stallsOnly && c.chance(20):
+		c.disturbed()
+		c.after(ms, func() { c.inject(c.pod) })
+	case c.slow == 0 || !c.chance(20):
+		return 0
+	}
+	return c.upTo(c.times.TTL * 3 / 4)
+}

@@ -1,0 +1,76 @@
+package podsim_test
+
+import (
+	"flag"
+	"regexp"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"time"
+)
+
+var (
+	firstSeed = flag.Uint64("sim.first", 1, "the first seed")
+	seedCount = flag.Uint64("sim.seeds", 100, "how many seeds to run")
+	runFor    = flag.Duration("sim.for", 0, "run seeds for this time instead")
+	oneSeed   = flag.Uint64("sim.seed", 0, "run only this seed, and print its events")
+	failures  = flag.Int("sim.failures", 1, "stop after this many failed seeds")
+	onlyMode  = flag.String("sim.mode", "", "run only scenes of this mode: worker, server, forwarded or restarts")
+	harm      = flag.String("sim.harm", "", "count only the failures that match this regular expression")
+)
+
+// simulate runs the scene of a seed.
+func simulate(seed uint64, log func(string)) *world {
+	w := newWorld(seed, *onlyMode, log)
+	if w.stallsOnly {
+		w.runStalls()
+		w.judgeStalls()
+		return w
+	}
+	w.runFaults()
+	if w.failure == "" {
+		w.endFaults()
+		w.judgeProgress()
+	}
+	return w
+}
+
+// search runs seeds until enough have failed. run returns a broken rule, or an empty string.
+func search(t *testing.T, run func(seed uint64, log func(string)) string) {
+	t.Helper()
+	defer debug.SetGCPercent(debug.SetGCPercent(1600))
+	if *oneSeed != 0 {
+		if failure := run(*oneSeed, func(line string) { t.Log(line) }); failure != "" {
+			t.Error(failure)
+		}
+		return
+	}
+	counts, failed, seed := regexp.MustCompile(*harm), 0, *firstSeed
+	for end := time.Now().Add(*runFor); failed < *failures; seed++ {
+		if *runFor == 0 && seed >= *firstSeed+*seedCount || *runFor > 0 && time.Now().After(end) {
+			break
+		}
+		if failure := run(seed, nil); failure != "" && counts.MatchString(failure) {
+			failed++
+			t.Errorf("seed %d: %s\nreplay it with: go test ./test/podsim -run %s -v -sim.seed=%d -sim.mode=%s",
+				seed, failure, t.Name(), seed, *onlyMode)
+		}
+	}
+	t.Logf("%d of %d seeds have failed", failed, seed-*firstSeed)
+}
+
+func TestPods(t *testing.T) {
+	search(t, func(seed uint64, log func(string)) string { return simulate(seed, log).failure })
+}
+
+func TestASeedAlwaysGivesTheSameScene(t *testing.T) {
+	var runs [2][]string
+	for i := range runs {
+		for seed := range uint64(5) {
+			simulate(seed, func(line string) { runs[i] = append(runs[i], line) })
+		}
+	}
+	if len(runs[0]) < 100 || !slices.Equal(runs[0], runs[1]) {
+		t.Errorf("two runs have %d and %d events, want the same ones", len(runs[0]), len(runs[1]))
+	}
+}

@@ -1,0 +1,141 @@
+// Package podsim_test simulates the Pods of one lock in virtual time. The product's own machines
+// decide for the sidecar, the guard, the keeper and the forwarder. This package plays all that is
+// between them: the lock, the connections, the kernel and the kubelet.
+package podsim_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
+)
+
+const (
+	ms = time.Millisecond
+	s  = time.Second
+	// boot is the time at which a scene begins. The machines take the time 0 for "not yet".
+	boot = time.Hour
+)
+
+// mode says what acts in a Pod.
+type mode uint8
+
+const (
+	worker    mode = iota // a command under podlease exec
+	server                // the same behind a forwarder
+	forwarded             // a forwarder before an app that always runs
+	restarts              // an app that only the restart of its containers stops
+)
+
+func (m mode) String() string   { return [...]string{"worker", "server", "forwarded", "restarts"}[m] }
+func (m mode) hasExec() bool    { return m == worker || m == server }
+func (m mode) hasForward() bool { return m == server || m == forwarded }
+
+// scene is what a seed draws before the first fault.
+type scene struct {
+	mode     mode
+	replicas int
+	times    timing.Times
+	grace    time.Duration
+	// contained says that podlease exec is the first process of its container.
+	contained bool
+	// stallsOnly says that the only faults are short stalls of the app's container, as at a CPU limit.
+	stallsOnly bool
+	// unkillable says that the children of commands outlive SIGKILL.
+	unkillable bool
+}
+
+// world is one run of one scene.
+type world struct {
+	scene
+
+	rng      *rand.Rand
+	now      time.Duration
+	agenda   []item // the next one is last
+	lock     lock
+	pods     []*pod
+	everyPod []*pod // also the removed ones
+
+	// faults are only some of all kinds, so that each combination of them is frequent.
+	faults  []fault
+	calm    bool   // the faults have ended
+	starts  int    // of commands and apps
+	failure string // the first broken rule
+	log     func(line string)
+}
+
+// newWorld draws the mode too, unless onlyMode names one.
+func newWorld(seed uint64, onlyMode string, log func(string)) *world {
+	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: boot, log: log}
+	w.scene = scene{
+		mode: pick(w, worker, worker, worker, server, server, forwarded, restarts), replicas: pick(w, 2, 3),
+		times: timing.Defaults(pick(w, 10*s, 10*s, 4*s, 2*s)), grace: pick(w, 0, 3*s, 15*s), contained: w.chance(50),
+	}
+	for m := range restarts + 1 {
+		if m.String() == onlyMode {
+			w.mode = m
+		}
+	}
+	w.stallsOnly, w.unkillable = w.mode.hasExec() && w.chance(10), w.chance(25)
+	w.faults = slices.DeleteFunc(faults(), func(f fault) bool { return f.name != "resume" && w.chance(50) })
+	if w.mode == restarts {
+		w.grace = 15 * s
+	}
+	w.note("%+v", w.scene)
+	for i := range w.replicas {
+		w.pods = append(w.pods, nil)
+		w.createPod(i)
+	}
+	return w
+}
+
+func pick[T any](w *world, choices ...T) T { return choices[w.rng.IntN(len(choices))] }
+
+func (w *world) chance(percent int) bool { return w.rng.IntN(100) < percent }
+
+// upTo returns a time from 0 to limit.
+func (w *world) upTo(limit time.Duration) time.Duration {
+	return time.Duration(w.rng.Int64N(int64(limit) + 1))
+}
+
+func (w *world) note(format string, args ...any) {
+	if w.log != nil {
+		w.log(fmt.Sprintf("%9.4f ", (w.now-boot).Seconds()) + fmt.Sprintf(format, args...))
+	}
+}
+
+func (w *world) fail(format string, args ...any) {
+	if w.failure == "" {
+		w.failure = fmt.Sprintf("at %v: ", w.now-boot) + fmt.Sprintf(format, args...)
+	}
+}
+
+// after schedules something that no process does.
+func (w *world) after(d time.Duration, do func()) {
+	added := item{w.now + max(d, 0), do}
+	i := len(w.agenda)
+	for i > 0 && w.agenda[i-1].at <= added.at {
+		i--
+	}
+	w.agenda = slices.Insert(w.agenda, i, added)
+}
+
+// runUntil checks the rules after each item, and stops at the first broken one.
+func (w *world) runUntil(end time.Duration) {
+	for w.failure == "" && len(w.agenda) > 0 && w.agenda[len(w.agenda)-1].at <= end {
+		next := w.agenda[len(w.agenda)-1]
+		w.agenda, w.now = w.agenda[:len(w.agenda)-1], next.at
+		next.do()
+		w.judgeExclusion()
+	}
+	if w.failure == "" {
+		w.now = end
+	}
+}
+
+type item struct {
+	at time.Duration
+	do func()
+}
