@@ -467,6 +467,7 @@ func (c *course) search() (states int, wrong *course) {
 
 // TestExploration checks the rules in every possible course of a small system.
 func TestExploration(t *testing.T) {
+	t.Parallel() // with the mutants, which run in other processes
 	s := time.Second
 	two, three := []time.Duration{2 * s, 2 * s}, []time.Duration{2 * s, 2 * s, 2 * s}
 	for _, b := range []bounds{

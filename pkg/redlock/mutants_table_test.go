@@ -10,14 +10,13 @@ const (
 // Each mutant breaks one rule. Its comment cites the rule in docs/architecture.md.
 var mutants = []mutant{
 	{ // rule 6
-		name: "the lifetime of a vote starts with its reply", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("mid-round"),
+		name: "the lifetime of a vote starts with its reply", harm: notExclusive, world: "mid-round",
 		edits: []edit{{file: "peer.go",
 			old: `m.ballot.count(e.sent.node, e.sent.at, now, e.reply)`,
 			new: `m.ballot.count(e.sent.node, now, now, e.reply)`}},
 	},
 	{ // rule 7
-		name: "a missing reply counts as a refusal", harm: lostReplies, test: "TestSimulation",
+		name: "a missing reply counts as a refusal", harm: lostReplies,
 		edits: []edit{{file: "peer.go",
 			old: `	t.again = false
 	if e.err != nil {
@@ -29,7 +28,7 @@ var mutants = []mutant{
 	},
 	{ // rule 1
 		name: "a quorum of the nodes that answer", harm: notExclusive + "|has the fencing token",
-		test: "TestSimulation",
+		world: "minority",
 		edits: []edit{{file: "peer.go",
 			old: `	t.store(e.reply, e.err)
 	again := t.again
@@ -46,8 +45,7 @@ var mutants = []mutant{
 `}},
 	},
 	{ // rule 1
-		name: "a server under two names lowers the quorum", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("astray"),
+		name: "a server under two names lowers the quorum", harm: notExclusive, world: "astray",
 		edits: []edit{{file: "peer.go",
 			old: `	t.store(e.reply, e.err)
 	again := t.again
@@ -64,14 +62,13 @@ var mutants = []mutant{
 `}},
 	},
 	{ // rule 2
-		name: "no quarantine", harm: notExclusive, test: "TestSimulation",
+		name: "no quarantine", harm: notExclusive,
 		edits: []edit{{file: "servers.go",
 			old: `req.Quarantine = s.opt.Quarantine`,
 			new: `req.Quarantine = 0`}},
 	},
 	{ // rule 2
-		name: "the quarantine of a new server counts from the last reply of the old one", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("rested"),
+		name: "the quarantine of a new server counts from the last reply of the old one", harm: notExclusive, world: "rested",
 		edits: []edit{
 			{file: "serverhistory.go", old: `	seen := h.clock.known
 `, new: `	seen, last := h.clock.known, h.clock.at
@@ -82,8 +79,7 @@ var mutants = []mutant{
 		},
 	},
 	{ // rule 3
-		name: "a quarantine from the candidate's own TTL", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("forgetful"),
+		name: "a quarantine from the candidate's own TTL", harm: notExclusive, world: "mixed",
 		edits: []edit{{file: "servers.go",
 			old: `	info := TokenInfo{`,
 			new: `	opt.Quarantine = opt.TTL + time.Second
@@ -91,14 +87,14 @@ var mutants = []mutant{
 	},
 	{ // rules 5 and 6
 		name: "a holder sets its key again at a node in quarantine without a valid vote there", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("lost-twice"),
+		world: "lost-twice",
 		edits: []edit{
 			{file: "peer.go", old: `HaveVote: now < m.ballot.votes[i].until,`, new: `HaveVote: m.ballot.wasHolding,`},
 			{file: "ballot.go", old: `if r.InQuarantine && now >= v.until {`, new: `if r.InQuarantine && !b.wasHolding {`},
 		},
 	},
 	{ // rule 9
-		name: "votes that the attempt has released still count", harm: notExclusive, test: "TestSimulation",
+		name: "votes that the attempt has released still count", harm: notExclusive,
 		edits: []edit{{file: "peer.go",
 			old: `	m.ballot.count(e.sent.node, e.sent.at, now, e.reply)
 `,
@@ -111,8 +107,7 @@ var mutants = []mutant{
 `}},
 	},
 	{ // rule 6
-		name: "the lifetime of all votes starts with the last request", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("slow"),
+		name: "the lifetime of all votes starts with the last request", harm: notExclusive, world: "retry",
 		edits: []edit{{file: "ballot.go",
 			old: `	b.holding(now)
 }`,
@@ -125,8 +120,7 @@ var mutants = []mutant{
 }`}},
 	},
 	{ // rule 9
-		name: "a lease that ended may be renewed until its deadline", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("mid-round"),
+		name: "a lease that ended may be renewed until its deadline", harm: notExclusive, world: "mid-round",
 		edits: []edit{
 			{file: "ballot.go", old: `		b.dead = true
 	}
@@ -165,17 +159,11 @@ var mutants = []mutant{
 		edits: []edit{{file: "../../internal/candidate/actors.go", old: `{goneBy: m.appGoneBy()}`, new: `{}`}},
 	},
 	{ // rule 21
-		name: "a run counts as recorded after one node has confirmed it", harm: twoRuns,
-		test: "TestSimulation", args: inWorld("runs"),
+		name: "a run counts as recorded after one node has confirmed it", harm: twoRuns, world: "split-runs",
 		edits: []edit{{file: "run.go", old: `confirmed >= m.ballot.quorum`, new: `confirmed >= 1`}},
 	},
 	// These break an assumption instead of a rule, so they change no source: see TestOtherWorlds.
-	{name: "Go's clock over a suspend", harm: notExclusive, test: "TestSimulation", args: inWorld("go-clock")},
-	{name: "two nodes of the list swapped in one step", harm: notExclusive,
-		test: "TestSimulation", args: inWorld("swap-two")},
-	{name: "a run is recorded after the release of the lease", harm: twoRuns,
-		test: "TestSimulation", args: inWorld("late-record")},
+	{name: "Go's clock over a suspend", harm: notExclusive, world: "go-clock"},
+	{name: "two nodes of the list swapped in one step", harm: notExclusive, world: "swap-two"},
+	{name: "a run is recorded after the release of the lease", harm: twoRuns, world: "late-record"},
 }
-
-// inWorld chooses a world of the simulation.
-func inWorld(name string) []string { return []string{"-sim.world=" + name, "-sim.seeds=1000"} }

@@ -1,6 +1,9 @@
 package redlock
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Each scene combines faults in the one order that could break a rule. Only their times are random.
 // Single random faults hardly ever happen in such an order.
@@ -12,6 +15,9 @@ var scenes = []fault{
 	{name: "node loses its vote twice", weight: 1, do: loseVoteTwice},
 	{name: "contender resumes with an expired vote", weight: 1, do: resumeWithExpiredVote},
 	{name: "all names lead to one server", weight: 1, do: leadToOneServer},
+	{name: "holder is cut off together with one node", weight: 1, do: cutWithOneNode},
+	{name: "contender gets its last vote in a retry, and is cut off", weight: 1, do: winInRetry},
+	{name: "holder with the longest TTL is cut off, then all nodes restart", weight: 1, do: restartUnderLongLease},
 }
 
 // others returns all candidates except p.
@@ -39,7 +45,9 @@ func cutAfterFreeze(s *simulation) func() {
 	if h == nil {
 		return nil
 	}
-	h.freezeAt = 1 + s.rng.IntN(2*s.size)
+	s.alone(2 * ttl)
+	// Before the last request of a renewal, a quorum of replies is on its way.
+	h.freezeAt = []int{len(h.links), 1 + s.rng.IntN(2*s.size)}[s.rng.IntN(2)]
 	s.later(ttl/5+s.within(ttl), h.name+" thaws, and is cut off", func() {
 		h.unfreeze()
 		h.cutOff(true)
@@ -210,6 +218,83 @@ func leadToOneServer(s *simulation) func() {
 		p.resolve(false)
 		p.restart()
 	})
+	return nil
+}
+
+// cutWithOneNode splits the network: the holder reaches only one node, and no other candidate
+// reaches that node.
+func cutWithOneNode(s *simulation) func() {
+	h, ttl := s.holder(), s.opt.TTL
+	if h == nil || s.size < 3 {
+		return nil
+	}
+	s.alone(2 * ttl)
+	kept := s.rng.IntN(s.size)
+	h.cutOff(true)
+	for _, p := range s.places {
+		p.links[kept].cut = p != h
+	}
+	s.later(2*ttl, "all candidates reach all nodes again", func() {
+		for _, p := range s.places {
+			p.cutOff(false)
+		}
+	})
+	return nil
+}
+
+// winInRetry gives a contender one vote too few. It gets the last vote only when it asks again, and
+// is then cut off. So its keys expire at different times, and the early ones free a quorum.
+func winInRetry(s *simulation) func() {
+	p, ttl := s.place(), s.opt.TTL
+	if s.size < 3 {
+		return nil
+	}
+	free := s.opt.StopBudget + ttl/10 // the holder has released the lease by then
+	s.alone(free + 2*ttl)
+	for _, o := range s.places {
+		o.stepDown(free + ttl/2)
+	}
+	order := s.rng.Perm(len(p.links))
+	early, last := order[:Quorum(len(order))-1], order[Quorum(len(order))-1]
+	s.later(free, "a contender reaches too few nodes", func() {
+		for i, l := range p.links {
+			l.cut = !slices.Contains(early, i)
+		}
+		s.elected = func(*place) { p.cutOff(true) }
+		p.paused = false
+		p.contend()
+	})
+	s.later(free+p.opt.NodeTimeout/2+s.within(p.opt.NodeTimeout*3/2), "it reaches only another node", func() {
+		p.cutOff(true)
+		p.links[last].cut = false
+	})
+	s.later(free+2*ttl, "it reaches all nodes again", func() {
+		s.elected = nil
+		p.cutOff(false)
+	})
+	return nil
+}
+
+// restartUnderLongLease cuts off a holder with the longest TTL, and restarts all nodes without their
+// data. No key then shows that TTL to the other candidates, which contend again at once.
+func restartUnderLongLease(s *simulation) func() {
+	h, ttl := s.holder(), s.opt.TTL
+	if h == nil {
+		return nil
+	}
+	if h.opt.TTL < ttl {
+		h.stepDown(ttl)
+		return nil
+	}
+	s.alone(ttl)
+	h.cutOff(true)
+	for _, n := range s.nodes {
+		s.restart(n)
+	}
+	for _, o := range s.others(h) {
+		o.stepDown(s.within(ttl / 10))
+	}
+	s.later(ttl, "the holder is connected again", func() { h.cutOff(false) })
 	return nil
 }
 

@@ -30,6 +30,7 @@ type setting struct {
 	favour       string // every second fault is this one
 	runs         bool   // the candidates do scheduled runs
 	expiring     bool   // idle fencing counters expire
+	mixed        bool   // the TTL is long, and every second candidate has half of it
 	noQuarantine bool   // this field and all below break an assumption
 	goClock      bool   // candidates use a clock that stops while the process is frozen
 	swapTwo      bool   // some candidates have a list with two other nodes
@@ -48,10 +49,14 @@ var worlds = map[string]setting{
 	"lost-twice":   {favour: "node loses its vote twice"},
 	"stale":        {favour: "contender resumes with an expired vote"},
 	"astray":       {favour: "all names lead to one server"},
+	"minority":     {favour: "holder is cut off together with one node"},
+	"retry":        {favour: "contender gets its last vote in a retry, and is cut off"},
+	"mixed":        {mixed: true, favour: "holder with the longest TTL is cut off, then all nodes restart"},
 	"noquarantine": {noQuarantine: true},
 	"go-clock":     {goClock: true},
 	"swap-two":     {swapTwo: true},
 	"runs":         {runs: true},
+	"split-runs":   {runs: true, favour: "holder is cut off together with one node"},
 	"expiring":     {expiring: true},
 	"late-record":  {runs: true, lateRecord: true},
 }
@@ -85,6 +90,9 @@ type place struct {
 func newSimulation(seed uint64, set setting) *simulation {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	ttl := []time.Duration{time.Second, 3 * time.Second, 10 * time.Second}[rng.IntN(3)]
+	if set.mixed {
+		ttl = 10 * time.Second
+	}
 	opt := Options{
 		TTL: ttl, StopBudget: []time.Duration{0, ttl / 10, ttl / 4}[rng.IntN(3)],
 		Quarantine: max(ttl, 3*time.Second) + time.Second, ExpireCounters: set.expiring,
@@ -111,7 +119,7 @@ func newSimulation(seed uint64, set setting) *simulation {
 		n.clock = clock{offset: s.within(2 * time.Second), rate: s.rate()}
 		n.started = n.clock.read(s.now) - time.Hour
 	}
-	growing, mixed := rng.IntN(8) == 0, rng.IntN(3) == 0
+	growing, mixed := rng.IntN(8) == 0, rng.IntN(3) == 0 || set.mixed
 	for i := range 2 + rng.IntN(4) {
 		list, own := s.nodes[:s.size], opt
 		switch {
@@ -396,12 +404,19 @@ func (s *simulation) checkEnd() error {
 	return nil
 }
 
-// TestSimulation runs many seeds. If a seed fails, it runs that seed again and prints the log.
-func TestSimulation(t *testing.T) {
+// chosenWorld returns the setting of -sim.world.
+func chosenWorld(t *testing.T) setting {
+	t.Helper()
 	set, ok := worlds[*simWorld]
 	if !ok {
 		t.Fatalf("-sim.world=%s: must be one of %q", *simWorld, slices.Sorted(maps.Keys(worlds)))
 	}
+	return set
+}
+
+// TestSimulation runs many seeds. If a seed fails, it runs that seed again and prints the log.
+func TestSimulation(t *testing.T) {
+	set := chosenWorld(t)
 	if *simSeed != 0 {
 		t.Log("\n" + courseOf(*simSeed, set))
 		return
@@ -429,6 +444,7 @@ func TestSimulation(t *testing.T) {
 func TestOtherWorlds(t *testing.T) {
 	for name, set := range worlds {
 		t.Run("world="+name, func(t *testing.T) {
+			t.Parallel()
 			broken := set.noQuarantine || set.goClock || set.swapTwo || set.lateRecord
 			for seed := range max(*simSeeds/10, 20) {
 				err := newSimulation(seed+1, set).runSeed()
