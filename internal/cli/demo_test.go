@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"regexp"
@@ -55,15 +56,9 @@ func (h *answers) await(e activation) bool {
 	}
 }
 
-func (h *answers) has(e activation) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.seen[e]
-}
-
 var (
 	endpoint = regexp.MustCompile(`^(candidate-\d) +(http://\S+)/v1/leadership$`)
-	active   = regexp.MustCompile(`^[\d:.]{12}  (candidate-\d) +active: (\S+) in .*, token (\d+)$`)
+	active   = regexp.MustCompile(`^[\d:.]{12}  (candidate-\d) +active: (\S+) in (.*), token (\d+)$`)
 	client   = &http.Client{}
 )
 
@@ -102,7 +97,7 @@ func (h *answers) read(body io.Reader) {
 // requestStepDown asks a candidate to step down, and reports whether it agrees.
 func requestStepDown(t *testing.T, url string) bool {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/v1/step-down?for=1s", http.NoBody)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/v1/step-down?for=1h", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,15 +115,20 @@ type demoOutput struct {
 	example     string            // the command for a step-down
 	firstEvent  int               // the number of its line
 	activations []activation
-	causes      []string // of the activations
+	causes      []string        // of the activations
+	gaps        []time.Duration // for which no candidate was active before each activation
 }
 
-// readDemo reads the demo's output. At the first activation it also asks for a step-down, as a user
-// may do.
-func readDemo(t *testing.T, out io.Reader, answers *answers, onURL func(url string)) demoOutput {
+// readDemo reads the demo's output. The demo waits while a line is not read, so it causes no event
+// before an endpoint has reported the last activation, and onActive has returned.
+func readDemo(t *testing.T, out io.Reader, onActive func(url string, n int)) demoOutput {
 	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var followers sync.WaitGroup
+	defer followers.Wait()
+	defer cancel()
+	answers := &answers{seen: map[activation]bool{}, changed: make(chan struct{})}
 	got := demoOutput{urls: map[string]string{}}
-	steppedDown := false
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		t.Log(lines.Text())
 		// On an overloaded machine, the reason for a lost lease may be longer.
@@ -140,42 +140,56 @@ func readDemo(t *testing.T, out io.Reader, answers *answers, onURL func(url stri
 		}
 		if m := endpoint.FindStringSubmatch(lines.Text()); m != nil {
 			got.urls[m[1]] = m[2]
-			onURL(m[2])
+			followers.Go(func() { answers.follow(ctx, m[2]+"/v1/leadership") })
 		}
 		if strings.Contains(lines.Text(), "for a in ") {
 			got.example = lines.Text()
 		}
 		if m := active.FindStringSubmatch(lines.Text()); m != nil {
-			token, err := strconv.ParseUint(m[3], 10, 64)
-			if err != nil {
-				t.Fatal(err)
+			now := got.add(t, m)
+			if !answers.await(now) {
+				t.Errorf("printed that %s is active with token %d, but no endpoint reported it", now.name, now.token)
 			}
-			now := activation{m[1], token}
-			got.activations, got.causes = append(got.activations, now), append(got.causes, m[2])
-			// A holder that has lost the lease in the meantime refuses, so the next one is asked.
-			steppedDown = steppedDown || answers.await(now) && requestStepDown(t, got.urls[m[1]])
+			onActive(got.urls[now.name], len(got.activations))
 		}
 	}
 	return got
 }
 
-func TestDemoOutputAgreesWithItsEndpoints(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	var followers sync.WaitGroup
-	defer followers.Wait()
-	defer cancel()
+// add records a line that matches the expression active.
+func (o *demoOutput) add(t *testing.T, match []string) activation {
+	t.Helper()
+	gap, gapErr := time.ParseDuration(strings.ReplaceAll(match[3], " ", ""))
+	token, tokenErr := strconv.ParseUint(match[4], 10, 64)
+	if err := errors.Join(gapErr, tokenErr); err != nil {
+		t.Fatal(err)
+	}
+	now := activation{match[1], token}
+	o.activations, o.causes, o.gaps = append(o.activations, now), append(o.causes, match[2]), append(o.gaps, gap)
+	return now
+}
+
+// runDemo runs the demo until it ends or ctx ends. onActive gets the address of each new holder,
+// and the number of its term.
+func runDemo(ctx context.Context, t *testing.T, onActive func(url string, n int), flags ...string) demoOutput {
+	t.Helper()
 	out, in := io.Pipe()
 	var stderr strings.Builder
 	code := make(chan int, 1)
 	go func() {
-		code <- Run(ctx, "", []string{"podlease", "demo", "--once", "--ttl=1s", "--interval=1s"}, nil, in, &stderr)
+		code <- Run(ctx, "", append([]string{"podlease", "demo"}, flags...), nil, in, &stderr)
 		in.Close()
 	}()
+	got := readDemo(t, out, onActive)
+	if got := <-code; got != 0 {
+		t.Fatalf("exit code %d, want 0: %s", got, stderr.String())
+	}
+	return got
+}
 
-	answers := &answers{seen: map[activation]bool{}, changed: make(chan struct{})}
-	got := readDemo(t, out, answers, func(url string) {
-		followers.Go(func() { answers.follow(ctx, url+"/v1/leadership") })
-	})
+func TestDemoOutputAgreesWithItsEndpoints(t *testing.T) {
+	const ttl = 5 * time.Second
+	got := runDemo(t.Context(), t, func(string, int) {}, "--once", "--ttl="+ttl.String(), "--interval=100ms")
 	if got.firstEvent > 16 {
 		t.Errorf("the first event is in line %d, want 8 events on a screen of 24 lines", got.firstEvent)
 	}
@@ -184,25 +198,34 @@ func TestDemoOutputAgreesWithItsEndpoints(t *testing.T) {
 			t.Errorf("the example of a step-down is %q: it does not reach %s", got.example, name)
 		}
 	}
-	if got := <-code; got != 0 {
-		t.Fatalf("exit code %d, want 0: %s", got, stderr.String())
-	}
 	// On an overloaded machine the lease may also expire, which is printed as a take-over.
 	causes := slices.DeleteFunc(slices.Clone(got.causes), func(c string) bool { return c == "take-over" })
-	if got, want := strings.Join(causes, " "), "election hand-over hand-over fail-over"; got != want {
+	if got, want := strings.Join(causes, " "), "election hand-over fail-over"; got != want {
 		t.Errorf("printed %q, want %q", got, want)
 	}
-	for i, now := range got.activations {
-		if !answers.has(now) {
-			t.Errorf("printed that %s is active with token %d, but no endpoint reported it", now.name, now.token)
-		}
-		if i == 0 {
-			continue
-		}
-		last := got.activations[i-1]
-		if now.token <= last.token || now.name == last.name && got.causes[i] != "take-over" {
+	for i := 1; i < len(got.activations); i++ {
+		last, now := got.activations[i-1], got.activations[i]
+		// The demo's step-down lasts two TTLs.
+		mayReturn := got.causes[i] == "take-over" || got.causes[i] == "hand-over" && got.gaps[i] >= 2*ttl
+		if now.token <= last.token || now.name == last.name && !mayReturn {
 			t.Errorf("%+v follows %+v: want another candidate and a larger token", now, last)
 		}
+	}
+}
+
+func TestDemoHandsOverWhenAUserAsks(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	got := runDemo(ctx, t, func(url string, n int) {
+		if n > 1 || !requestStepDown(t, url) {
+			cancel()
+		}
+	}, "--ttl=30s", "--interval=1h")
+	if got, want := strings.Join(got.causes, " "), "election hand-over"; got != want {
+		t.Fatalf("printed %q, want %q", got, want)
+	}
+	if last, now := got.activations[0], got.activations[1]; now.token <= last.token || now.name == last.name {
+		t.Errorf("%+v follows %+v: want another candidate and a larger token", now, last)
 	}
 }
 

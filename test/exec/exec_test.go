@@ -108,9 +108,13 @@ var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 })
 
 var _ = Describe("A command beside a sidecar", func() {
+	// No machine is so slow that a prompt hand-over takes this long.
+	const longBudget = 30 * time.Second
+	longTimes := []string{"--ttl=2m", "--stop-budget=" + longBudget.String()}
+
 	It("hands over before the stop budget ends if it stops at once", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(3)
-		first := sidecar("first", redis)
+		first := sidecar("first", redis, longTimes...)
 		script := lockFiles + `trap "exit 0" TERM; echo ready >>"$LOG"; while :; do sleep 0.01; done`
 		dir.start("old", script, follow(first)...).expectReady(ctx)
 		second := sidecar("second", redis)
@@ -120,12 +124,12 @@ var _ = Describe("A command beside a sidecar", func() {
 		behaviour.ExpectActive(ctx, second)
 		took := boottime.Now() - asked
 		AddReportEntry("hand-over after a step-down, with a command to stop", took)
-		Expect(took).To(BeNumerically("<", stopBudget), "podlease exec did not report that the command has ended")
+		Expect(took).To(BeNumerically("<", longBudget), "podlease exec did not report that the command has ended")
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("hands over when it ends by itself, and podlease exec returns its exit code", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(3)
-		first := sidecar("first", redis)
+		first := sidecar("first", redis, longTimes...)
 		c := dir.start("old", lockFiles+`echo ready >>"$LOG"; while :; do sleep 0.01; done`, follow(first)...)
 		c.expectReady(ctx)
 		second := sidecar("second", redis)
@@ -137,7 +141,7 @@ var _ = Describe("A command beside a sidecar", func() {
 		behaviour.ExpectActive(ctx, second)
 		took := boottime.Now() - ended
 		AddReportEntry("hand-over after the command ended", took)
-		Expect(took).To(BeNumerically("<", stopBudget), "podlease exec did not report that the command has ended")
+		Expect(took).To(BeNumerically("<", longBudget), "podlease exec did not report that the command has ended")
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("does not hand over before another command of the same sidecar has stopped", func(ctx SpecContext) {

@@ -32,6 +32,12 @@ func expectInactive(ctx context.Context, c *sidecartest.Sidecar, d time.Duration
 // stopBudget is the stop budget of the candidates that pair starts.
 const stopBudget = 750 * time.Millisecond
 
+// longBudget is the stop budget of longTimes. No machine is so slow that a prompt hand-over takes
+// this long.
+const longBudget = 30 * time.Second
+
+var longTimes = []string{"--ttl=2m", "--stop-budget=" + longBudget.String()}
+
 var _ = Describe("The control endpoints", func() {
 	It("drain: the holder stops being active, keeps the lease, and releases it on SIGTERM", func(ctx SpecContext) {
 		active, standby := pair(ctx, nodes(3))
@@ -70,14 +76,14 @@ var _ = Describe("The control endpoints", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("stopped: the hand-over does not wait for the stop budget", func(ctx SpecContext) {
-		active, standby := pair(ctx, nodes(3), "--stop-budget=1s", "--renew-interval=300ms")
+		active, standby := pair(ctx, nodes(3), longTimes...)
 		asked := boottime.Now()
 		post(ctx, active, "/v1/step-down", http.StatusAccepted)
 		post(ctx, active, "/v1/stopped", http.StatusAccepted)
 		behaviour.ExpectActive(ctx, standby)
 		took := boottime.Now() - asked
 		AddReportEntry("hand-over after step-down and stopped", took)
-		Expect(took).To(BeNumerically("<", time.Second))
+		Expect(took).To(BeNumerically("<", longBudget))
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("pause and resume: the candidate does not contend in between", func(ctx SpecContext) {

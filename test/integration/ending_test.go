@@ -30,8 +30,9 @@ var _ = Describe("The end of a term", func() {
 		app := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		DeferCleanup(app.Close)
 		servers := nodes(3)
-		active := sidecar("active", servers,
-			"--app-health="+app.URL, "--app-health-interval=100ms", "--app-health-failures=100")
+		active := sidecar("active", servers, append([]string{
+			"--app-health=" + app.URL, "--app-health-interval=100ms", "--app-health-failures=100",
+		}, longTimes...)...)
 		behaviour.ExpectActive(ctx, active)
 		standby := sidecar("standby", servers)
 		expectStandby(ctx, standby, "held by active")
@@ -42,7 +43,7 @@ var _ = Describe("The end of a term", func() {
 		behaviour.ExpectActive(ctx, standby)
 		took := boottime.Now() - sent
 		AddReportEntry("hand-over after SIGTERM, with a stopped app", took)
-		Expect(took).To(BeNumerically("<", 1500*time.Millisecond), "the sidecar waited for the stop budget")
+		Expect(took).To(BeNumerically("<", longBudget), "the sidecar waited for the stop budget")
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("is immediate on a second signal: exit code 1, one log line, no release", func(ctx SpecContext) {
