@@ -95,7 +95,7 @@ func build(ctx context.Context) string {
 	}
 	out := filepath.Join(GinkgoT().TempDir(), "podlease-controller")
 	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-X main.version=dev", // the tag of the images in config/
-		"-o", out, "../../cmd/podlease-controller")
+		"-o", out, filepath.Join(sidecartest.WatchSource(GinkgoTB()), "cmd", "podlease-controller"))
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	text, err := cmd.CombinedOutput()
 	Expect(err).NotTo(HaveOccurred(), string(text))

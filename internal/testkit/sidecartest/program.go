@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,7 +28,11 @@ type TB interface {
 // Program is a built podlease-sidecar.
 type Program string
 
-// Build builds podlease-sidecar from this module. The test deletes the program.
+// programsVariable names a folder with programs that were just built from this module. hack/test
+// sets it, so that each program is linked once for all suites.
+const programsVariable = "PODLEASE_TEST_PROGRAMS"
+
+// Build builds podlease-sidecar from this module. The test must not change the program.
 func Build(tb TB) Program {
 	tb.Helper()
 	return build(tb, "podlease-sidecar")
@@ -53,23 +58,42 @@ func BuildForwarder(tb TB) Program {
 
 func build(tb TB, name string) Program {
 	tb.Helper()
+	source := WatchSource(tb)
+	if dir := os.Getenv(programsVariable); dir != "" {
+		return Program(filepath.Join(dir, name))
+	}
 	dir, err := os.MkdirTemp("", "sidecartest-")
 	if err != nil {
 		tb.Fatalf("sidecartest: %v", err)
 	}
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
-	ctx := context.Background()
-	source, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/podlease/podlease").Output()
-	if err != nil {
-		tb.Fatalf("sidecartest: find the source of podlease: %v", err)
-	}
 	program := filepath.Join(dir, name)
-	build := exec.CommandContext(ctx, "go", "build", "-C", strings.TrimSpace(string(source)),
+	build := exec.CommandContext(context.Background(), "go", "build", "-C", source,
 		"-race="+strconv.FormatBool(testsDetectRaces()), "-o", program, "./cmd/"+name)
 	if out, err := build.CombinedOutput(); err != nil {
 		tb.Fatalf("sidecartest: build %s: %v\n%s", name, err, out)
 	}
 	return Program(program)
+}
+
+// WatchSource returns the folder of this module. A test that builds a program must call it. Go's
+// cache of test results sees only the files that the test itself reads, so WatchSource lists the
+// source of the programs. Otherwise `go test` would repeat an old result for a broken program.
+func WatchSource(tb TB) string {
+	tb.Helper()
+	out, err := exec.CommandContext(context.Background(),
+		"go", "list", "-m", "-f", "{{.Dir}}", "github.com/podlease/podlease").Output()
+	if err != nil {
+		tb.Fatalf("sidecartest: find the source of podlease: %v", err)
+	}
+	source := strings.TrimSpace(string(out))
+	for _, name := range []string{"go.mod", "cmd", "internal", "pkg"} {
+		err := filepath.WalkDir(filepath.Join(source, name), func(_ string, _ fs.DirEntry, err error) error { return err })
+		if err != nil {
+			tb.Fatalf("sidecartest: %v", err)
+		}
+	}
+	return source
 }
 
 // testsDetectRaces reports whether the tests run with the race detector. The programs then get it
