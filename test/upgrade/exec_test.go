@@ -53,6 +53,22 @@ func specOfLongStops(old, now *version) {
 	}, SpecTimeout(timeout))
 }
 
+// specOfGracePeriods does the same with a release whose programs also obey the grace period.
+func specOfGracePeriods(old, now *version) {
+	It("lets no command write after its successor if a fault hits a long stop in a mixed Pod", func(ctx SpecContext) {
+		mix := func(name string, ofSidecar, ofExec *version) longstop.Setup {
+			return longstop.Setup{
+				Name: name, Sidecar: ofSidecar.program(ctx, "podlease-sidecar"), Exec: ofExec.program(ctx, "podlease-exec"),
+				Flags: []string{longstop.GraceFlag},
+			}
+		}
+		oldExec, oldSidecar := mix("old podlease exec", now, old), mix("old sidecar", old, now)
+		longest := longstop.Run(ctx, uint64(GinkgoRandomSeed()),
+			longstop.Pair{Holder: oldExec, Standby: oldSidecar}, longstop.Pair{Holder: oldSidecar, Standby: oldExec})
+		Expect(longest).To(HaveEach(BeNumerically(">", 0)), "no command got SIGTERM")
+	}, SpecTimeout(timeout))
+}
+
 func mixedPod(
 	ctx context.Context, name string, ofSidecar, ofExec *version, nodes []*redistest.Server, journal exectest.Journal,
 ) *sidecartest.Sidecar {

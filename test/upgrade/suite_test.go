@@ -49,7 +49,7 @@ var _ = Describe("The working tree", func() {
 	now := &version{find: release.WorkingTree}
 	for _, r := range release.All() {
 		old := &version{find: r.Checkout}
-		Context("after release "+r.Name, func() {
+		Context("after release "+r.Name, labels(r), func() {
 			for _, c := range comparisons {
 				It("keeps the "+c.kind, func(ctx SpecContext) {
 					expectOnlyKnownBreaks(r, c.kind, c.breaks(ctx, old, now))
@@ -63,10 +63,19 @@ var _ = Describe("The working tree", func() {
 			}
 			if r == release.Last() {
 				specOfTheConfiguration(old, now)
+				specOfGracePeriods(old, now)
 			}
 		})
 	}
 })
+
+// labels marks the specs of the last release, which the gate runs.
+func labels(r release.Release) Labels {
+	if r == release.Last() {
+		return Label("last")
+	}
+	return Label("older")
+}
 
 // expectOnlyKnownBreaks also fails if a known break is repaired, so that it cannot return unnoticed.
 func expectOnlyKnownBreaks(r release.Release, kind string, found []string) {
