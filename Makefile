@@ -1,4 +1,4 @@
-# `make` lists the targets. hack/tools/go.mod pins the versions of the tools in bin/.
+# `make help-all` lists the targets. hack/tools/go.mod pins the versions of the tools in bin/.
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
@@ -33,8 +33,17 @@ GOTESTSUM_FLAGS ?= --format pkgname --hide-summary skipped
 
 ##@ Use
 
+# `make` lists these targets.
+COMMON := build install demo demo-kubernetes test test-unit gate test-slow lint fmt
+
 .PHONY: help
-help: ## List the targets
+help: ## List the most important targets
+	@awk -v common=' $(COMMON) ' 'BEGIN {FS = ":.*## "} \
+	  /^[a-z0-9-]+:.*## / && index(common, " " $$1 " ") {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@printf '\n`make help-all` lists all targets. test/README.md says what each test checks, and when it runs.\n'
+
+.PHONY: help-all
+help-all: ## List all targets
 	@awk 'BEGIN {FS = ":.*## "} /^##@/ {printf "\n%s\n", substr($$0, 5)} \
 	  /^[a-z0-9-]+:.*## / {printf "  %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
@@ -71,6 +80,14 @@ test-unit: $(GOTESTSUM) ## Run the unit tests and the tests in virtual time
 	@hack/packages gcc:gcc
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test unit
 
+.PHONY: gate
+gate: ## Run the checks that must pass before a change lands (as root; STEPS="lint test" selects)
+	.ci/run $(STEPS)
+
+.PHONY: test-slow
+test-slow: ## Run the checks that the gate leaves out, for hours (as root, with micromamba; STEPS selects)
+	.ci/slow $(STEPS)
+
 .PHONY: test-integration
 test-integration: $(GOTESTSUM) ## Run the tests on real Redis
 	@hack/packages redis-server:redis-server gcc:gcc python3:python3
@@ -87,7 +104,7 @@ test-servers: ## Run the tests of the nodes on the newest Redis and Valkey of co
 	hack/test-servers
 
 .PHONY: envtest
-envtest: $(GOTESTSUM) ## Run the tests on a real API server (the first run may build it: 10 minutes)
+envtest: $(GOTESTSUM) ## Run the tests on a real API server (without micromamba, the first run may build it)
 	@hack/packages redis-server:redis-server gcc:gcc
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test envtest
 
@@ -103,6 +120,14 @@ test-chart: $(GOTESTSUM) $(HELM_UNITTEST) $(HELM_DOCS) ## Test the Helm chart, i
 .PHONY: test-upgrade
 test-upgrade: $(GOTESTSUM) ## Check that all names of the releases still work, and run their sidecars beside new ones
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test upgrade
+
+.PHONY: test-upgrade-last
+test-upgrade-last: $(GOTESTSUM) ## The same with only the last release
+	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test upgrade-last
+
+.PHONY: test-image
+test-image: $(GOTESTSUM) ## Test the program that writes the images
+	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test image
 
 .PHONY: sim
 sim: ## Simulate the lock from 2000 seeds, explore small systems, and break each rule on purpose
@@ -122,6 +147,11 @@ fuzz: ## Fuzz every fuzz test for FUZZFOR (1m); an input that fails stays in its
 faults: ## Test real Redis servers and sidecars under faults, one kind at a time and at random
 	@hack/packages redis-server:redis-server
 	$(FAULTS) ./test/faults
+
+.PHONY: faults-catalogue
+faults-catalogue: ## The same without the random faults
+	@hack/packages redis-server:redis-server
+	$(FAULTS) --skip "Many kinds of faults at random" ./test/faults
 
 .PHONY: faults-long
 faults-long: ## Test random faults from new seeds for FAULTSFOR (20m); writes build/faults.txt
@@ -273,7 +303,7 @@ lint-scripts: $(ACTIONLINT) ## Check the shell scripts and the GitHub workflows
 	$(ACTIONLINT)
 	@! grep -nE 'uses: [^.]' .github/workflows/* | grep -vE '@[0-9a-f]{40} # v[0-9.]+$$' || \
 	  { echo "pin each action to a commit, with its version in a comment" >&2; exit 1; }
-	grep -rlE '^#!/usr/bin/env bash' .ci hack test | xargs shellcheck --external-sources hack/go-env
+	grep -rlE '^#!/usr/bin/env bash' .ci hack test | xargs shellcheck --external-sources hack/go-env .ci/steps
 
 .PHONY: fmt
 fmt: $(GOLANGCI_LINT) ## Format the code
@@ -288,10 +318,13 @@ tidy: ## Tidy every go.mod
 	@for m in $(MODULES) $(TOOL_MODULES); do (cd $$m && go mod tidy); done
 
 .PHONY: verify
-verify: ## Check that go.mod files are tidy, the sidecar stays small, and podlease builds on macOS and Windows
+verify: verify-modules ## Check the modules, and that podlease builds on macOS and Windows
+	@for os in darwin windows; do echo "builds? $$os" && GOOS=$$os go build -o /dev/null ./cmd/podlease || exit 1; done
+
+.PHONY: verify-modules
+verify-modules: ## Check that go.mod files are tidy, and that the sidecar stays small
 	@for m in $(MODULES) $(TOOL_MODULES); do (cd $$m && echo "tidy? $$m" && go mod tidy -diff) || exit 1; done
 	@hack/sidecar-imports
-	@for os in darwin windows; do echo "builds? $$os" && GOOS=$$os go build -o /dev/null ./cmd/podlease || exit 1; done
 
 .PHONY: clean
 clean: ## Remove everything that was built

@@ -1,4 +1,4 @@
-# Searches for faults that the gate has no time for.
+# Runs the gate and the slow checks, and searches for new faults.
 name: nightly
 
 on:
@@ -9,6 +9,16 @@ on:
 permissions: {}
 
 jobs:
+  gate:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read
+
+  slow:
+    uses: ./.github/workflows/slow.yml
+    permissions:
+      contents: read
+
   search:
     strategy:
       fail-fast: false

@@ -13,8 +13,13 @@ jobs:
     permissions:
       contents: read
 
+  slow:
+    uses: ./.github/workflows/slow.yml
+    permissions:
+      contents: read
+
   publish:
-    needs: gate
+    needs: [gate, slow]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
