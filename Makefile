@@ -130,13 +130,15 @@ test-image: $(GOTESTSUM) ## Test the program that writes the images
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test image
 
 .PHONY: sim
-sim: ## Simulate the lock from 2000 seeds, explore small systems, and break each rule on purpose
+sim: ## Simulate the lock and whole Pods from fixed seeds, explore small systems, and break each rule on purpose
 	go test -count 1 -timeout 20m ./pkg/redlock -run 'TestSimulation|TestOtherWorlds|TestExploration|TestMutants' -v \
 	  -args -sim.seeds=2000 -explore.size=1 -mutants
+	go test -count 1 -timeout 20m ./test/podsim -v -args -sim.seeds=500 -mutants
 
 .PHONY: sim-long
-sim-long: ## Simulate the lock from new seeds for SIMFOR (1h); a failed seed prints how to replay it
-	go test -count 1 -timeout 0 ./pkg/redlock -run 'TestSimulation$$' -v -args -sim.first=$(SIMFIRST) -sim.for=$(SIMFOR)
+sim-long: ## Simulate the lock and whole Pods from new seeds for SIMFOR (1h); a failed seed prints how to replay it
+	go test -count 1 -timeout 0 ./pkg/redlock ./test/podsim -run '^Test(Simulation|Pods|Lead)$$' -v \
+	  -args -sim.first=$(SIMFIRST) -sim.for=$(SIMFOR)
 
 .PHONY: fuzz
 fuzz: ## Fuzz every fuzz test for FUZZFOR (1m); an input that fails stays in its testdata/fuzz

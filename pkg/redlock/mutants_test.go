@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -14,9 +13,10 @@ import (
 	"regexp"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/podlease/podlease/internal/testkit/mutation"
 )
 
 var (
@@ -42,41 +42,17 @@ type mutant struct {
 // edit is a change of one file of this package, or of another one.
 type edit struct{ file, old, new string }
 
-// overlay writes the changed files, and the overlay file that makes the go command use them. Each
-// old text must occur exactly once in the source, or the table is out of date.
+// overlay writes the changed files, and the overlay file that makes the go command use them.
 func (m mutant) overlay(dir string) (string, error) {
 	replace, err := withoutDriverTests()
 	if err != nil {
 		return "", err
 	}
-	for i, e := range m.edits {
-		path, err := filepath.Abs(e.file)
-		if err != nil {
-			return "", err
-		}
-		source := path
-		if replace[path] != "" {
-			source = replace[path] // a second edit of the file
-		}
-		text, err := os.ReadFile(source)
-		if err != nil {
-			return "", err
-		}
-		if n := strings.Count(string(text), e.old); n != 1 {
-			return "", fmt.Errorf("%s contains this text %d times, want once: update the table of mutants\n%s", e.file, n, e.old)
-		}
-		replace[path] = filepath.Join(dir, fmt.Sprintf("%d-%s", i, filepath.Base(e.file)))
-		broken := strings.Replace(string(text), e.old, e.new, 1)
-		if err := os.WriteFile(replace[path], []byte(broken), 0o600); err != nil {
-			return "", err
-		}
+	var edits []mutation.Edit
+	for _, e := range m.edits {
+		edits = append(edits, mutation.Edit{File: e.file, Old: e.old, New: e.new})
 	}
-	content, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "overlay.json")
-	return path, os.WriteFile(path, content, 0o600)
+	return mutation.Overlay(dir, replace, edits...)
 }
 
 // withoutDriverTests hides the tests of the public API. They link a Redis client, which doubles the

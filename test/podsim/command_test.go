@@ -25,7 +25,8 @@ type command struct {
 
 	began      time.Duration
 	stopSignal int           // how often its own process has got SIGTERM
-	unheard    bool          // for a time, no report on it could reach the sidecar
+	exitedAt   time.Duration // its own process
+	unheardAt  time.Duration // the last time at which the sidecar could not hear of it, or could not renew
 	guardedAt  time.Duration // since then, a guard has been able to stop it
 }
 
@@ -97,7 +98,7 @@ func (c *command) endWithContainer() {
 
 func (c *command) exit(code int) {
 	if c.main {
-		c.main, c.code = false, code
+		c.main, c.code, c.exitedAt = false, code, c.now
 		c.changed("the command's own process exits")
 	}
 }

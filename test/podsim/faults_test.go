@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/lease/permits"
 )
 
 // faultsLast is how long a scene has faults.
@@ -58,7 +59,21 @@ func faults() []fault {
 		{"a process is killed", 5, func(p *pod) { p.anyProcess().kill() }},
 		{"a trap", 10, (*pod).setTrap},
 		{"a trap in the next holder", 5, func(p *pod) { pick(p.world, p.pods...).setTrap(); stepDown.do(p) }},
-		{"messages are late in the next holder", 5, func(p *pod) { late.do(pick(p.world, p.pods...)); stepDown.do(p) }},
+		{"the role moves to and fro, and messages are late", 8, func(p *pod) {
+			for i := range 4 {
+				p.after(time.Duration(i)*(p.times.StopBudget+50*ms), func() {
+					if next := p.target(); !p.calm {
+						late.do(next)
+						stepDown.do(next)
+					}
+				})
+			}
+		}},
+		{"podlease exec freezes for long", 4, func(p *pod) {
+			if p.guard != nil {
+				p.guard.freeze(4 * permits.Patience(p.times.TTL))
+			}
+		}},
 		{"the container is paused", 2, func(p *pod) { p.pauseContainer(p.duration()) }},
 		{"the Pod is deleted", 3, (*pod).delete},
 		{"only the sidecar gets SIGTERM", 2, (*pod).restartSidecar},

@@ -26,6 +26,7 @@ type guardProcess struct {
 	asking      bool // a request is under way
 	askAgain    bool
 	asks        int
+	askedAt     time.Duration // when it has got SIGTERM
 	wakes       time.Duration
 
 	keeper     *keeper // nil after Gone
@@ -151,6 +152,9 @@ func (g *guardProcess) replied(number int, a guard.Reply) {
 
 func (g *guardProcess) signal(sig syscall.Signal) {
 	if g != nil {
+		if sig == syscall.SIGTERM {
+			g.askedAt = g.now
+		}
 		g.in(0, func() { g.step(guard.Event{Kind: guard.Signalled, Signal: sig}) })
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/candidate"
 	"github.com/podlease/podlease/internal/lease/permits"
 )
 
@@ -18,7 +19,8 @@ func (p *pod) disturbed() { p.disturbedAt = p.now }
 
 // undisturbed reports whether no fault has hit the Pod since a time.
 func (p *pod) undisturbed(since time.Duration) bool {
-	frozen := !p.sidecar.runs() || !p.guard.runs() || p.keeper.frozen > 0
+	frozen := p.sidecar.frozen > 0 || p.guard.frozen > 0 || p.keeper != nil && p.keeper.frozen > 0 ||
+		p.forwarder != nil && p.forwarder.frozen > 0
 	return !frozen && p.cutOff+p.slow+p.refuses == 0 && p.disturbedAt < since-p.times.TTL
 }
 
@@ -32,12 +34,15 @@ func (c *command) watch() {
 	// The lease stays only while the sidecar can hear of the command, and can renew.
 	l := c.lease
 	kept := c.sidecar.runs() && l != nil && c.sidecar.lease == l && l.renews && (c.now < l.heldTill || l.released)
-	c.unheard = c.unheard || unguarded || c.slow+c.refuses > 0 || !kept
+	if unguarded || c.slow+c.refuses > 0 || !kept {
+		c.unheardAt = c.now
+	}
 }
 
 // excused reports whether podlease exec cannot kill the command.
 func (c *command) excused() bool {
-	return c.now < c.guardedAt || c.unkillable && !c.main && c.unheard
+	unheard := c.unheardAt > c.exitedAt-permits.Patience(c.times.TTL)
+	return c.now < c.guardedAt || c.unkillable && !c.main && unheard
 }
 
 // acts reports whether the Pod acts, and whether a limit of the guarantees covers that.
@@ -89,6 +94,25 @@ func (c *command) judgeKill() {
 func (c *command) judgeStopSignal() {
 	if c.stopSignal > max(c.sigterms, 1) {
 		c.fail("the command of %s gets its stop signal twice", c.name)
+	}
+}
+
+// judgeDelays checks that nothing waits for an actor that has stopped, unless a fault hides that.
+func (p *pod) judgeDelays() {
+	if !p.mode.hasExec() {
+		return
+	}
+	if acts, _ := p.acts(); acts || !p.undisturbed(p.idleSince-permits.Patience(p.times.TTL)) {
+		p.idleSince = p.now
+	}
+	if p.sidecar.machine.Phase() != candidate.Stopping {
+		p.stoppingSince = p.now
+	}
+	if p.now > max(p.idleSince, p.stoppingSince)+p.times.StopBudget+s {
+		p.fail("the hand-over of %s waits for nothing", p.name)
+	}
+	if g := p.guard; g.runs() && g.askedAt != 0 && p.now > max(p.idleSince, g.askedAt)+s {
+		p.fail("podlease exec of %s does not exit after SIGTERM", p.name)
 	}
 }
 

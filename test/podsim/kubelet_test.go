@@ -30,13 +30,14 @@ type pod struct {
 	removed   bool
 	sigterms  int // that podlease exec has got
 
-	cutOff, slow, refuses int // how many faults have this effect
-	trap                  func(*process)
-	repairs               []func()
-	disturbedAt           time.Duration // the last fault of a process or a connection
-	frozenAt              time.Duration // the end of the last freeze of the sidecar or a guard
-	plannedAt             time.Duration // when an order has ended the last term; 0 after another end
-	stuck, pausedForGood  bool          // its processes neither thaw nor restart
+	cutOff, slow, refuses    int // how many faults have this effect
+	trap                     func(*process)
+	repairs                  []func()
+	disturbedAt              time.Duration // the last fault of a process or a connection
+	frozenAt                 time.Duration // the end of the last freeze of the sidecar or a guard
+	plannedAt                time.Duration // when an order has ended the last term; 0 after another end
+	idleSince, stoppingSince time.Duration // see judgeDelays
+	stuck, pausedForGood     bool          // its processes neither thaw nor restart
 }
 
 func (w *world) createPod(slot int) {
@@ -115,8 +116,11 @@ func (p *pod) delete() {
 			c.order(candidate.Event{Kind: candidate.StepDown})
 		}
 	})
-	p.after(p.upTo(200*ms), func() { p.signalApp(pick(p.world, syscall.SIGTERM, imageSignal)) })
+	p.after(p.upTo(200*ms), func() { p.signalApp(pick(p.world, syscall.SIGTERM, imageSignal, imageSignal)) })
 	graceEnds := max(p.grace, 2*s)
+	if p.mode.hasExec() && p.chance(50) { // a longer grace period, of which the sidecar does not learn
+		graceEnds += 3 * s
+	}
 	p.after(graceEnds, p.killContainer)
 	p.after(graceEnds+2*s, p.remove)
 }

@@ -181,6 +181,7 @@ func runLeadScene(t *testing.T, seed uint64, log func(string)) string {
 }
 
 func TestLead(t *testing.T) {
+	t.Parallel()
 	search(t, func(seed uint64, log func(string)) (failure string) {
 		synctest.Test(t, func(t *testing.T) { failure = runLeadScene(t, seed, log) })
 		return failure

@@ -63,6 +63,9 @@ func mutants() []mutant {
 			`		m.commandExited(e.Result)`, `		m.commandGone(e.Result, nil)
 		return`)},
 
+		{"the guard does not confirm a start that was refused", "waits for nothing", "",
+			edit("internal/exec/guard/wait.go", `		m.report(Interrupted, end)`, `		m.phase = waiting`)},
+
 		// The keeper.
 		{"the keeper relies on its guard", overlap, "", edit(stoppingFile, `		m.emit(KillAll)`, ``)},
 		{"the keeper does not report for a frozen guard", overlap, "", edit(stoppingFile, `		m.emit(Report)`, ``)},

@@ -48,9 +48,9 @@ func (p *pod) startSidecar() {
 	}
 	c.observe()
 	c.step(candidate.Event{Kind: candidate.Start, Orders: p.kept})
-	c.every(200*ms, c.observe)
+	c.every(200*ms, func() { c.observe(); c.judgeDelays() })
 	c.every(p.times.RenewInterval, c.renew)
-	c.in(0, func() {})
+	c.in(0, func() {}) // carries out the first effects
 }
 
 func (c *sidecar) tick() { c.step(candidate.Event{Kind: candidate.Tick}) }

@@ -19,6 +19,11 @@ var (
 	harm      = flag.String("sim.harm", "", "count only the failures that match this regular expression")
 )
 
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(1600) // a scene makes much garbage, and keeps little
+	m.Run()
+}
+
 // simulate runs the scene of a seed.
 func simulate(seed uint64, log func(string)) *world {
 	w := newWorld(seed, *onlyMode, log)
@@ -38,7 +43,6 @@ func simulate(seed uint64, log func(string)) *world {
 // search runs seeds until enough have failed. run returns a broken rule, or an empty string.
 func search(t *testing.T, run func(seed uint64, log func(string)) string) {
 	t.Helper()
-	defer debug.SetGCPercent(debug.SetGCPercent(1600))
 	if *oneSeed != 0 {
 		if failure := run(*oneSeed, func(line string) { t.Log(line) }); failure != "" {
 			t.Error(failure)
@@ -60,6 +64,7 @@ func search(t *testing.T, run func(seed uint64, log func(string)) string) {
 }
 
 func TestPods(t *testing.T) {
+	t.Parallel()
 	search(t, func(seed uint64, log func(string)) string { return simulate(seed, log).failure })
 }
 
