@@ -45,7 +45,8 @@ func (m *Machine) Status(lock Status) Status {
 	case m.FinishFor() > 0:
 		return Status{own.State, own.Reason + "; the lease is kept while the app finishes its work"}
 	case m.waitsForCommand():
-		return Status{own.State, own.Reason + "; the lease is kept, because a process of the command still lives"}
+		return Status{own.State, own.Reason + "; the lease is kept, because a process of the command still lives, " +
+			"or podlease exec has not confirmed its stop"}
 	case own != Status{}:
 		return own
 	case lock != Status{}:

@@ -196,12 +196,16 @@ func (c *Candidate) observe() error {
 	conflict := view.Obstacle == redlock.Conflict
 	newConflict := conflict && !c.conflict
 	c.conflict = conflict
-	c.apply(e)
+	wasActive := c.machine.Phase() == candidate.Active
+	failed := !c.apply(e).Active() && wasActive && e.Workload.Reason != ""
 	events := c.watch.events(now, nodes, quorum, c.machine.Holding())
 	idle, seenQuorum := c.machine.Idle(), c.watch.seenQuorum
 	c.mu.Unlock()
 	for _, e := range events {
 		c.event(e)
+	}
+	if failed {
+		c.cfg.Log.Info("the term ends: the workload cannot act", "reason", e.Workload.Reason)
 	}
 	if newConflict {
 		c.cfg.Log.Info("the candidate does not contend: its settings conflict with the holder's", "reason", view.Reason)

@@ -48,7 +48,8 @@ var _ = Describe("A permit", func() {
 		dir, redis := newLockDir(), nodes(1)
 		started, frozen := make(chan *command, 1), make(chan struct{})
 		freeze := sync.OnceFunc(func() { _ = (<-started).Freeze(); close(frozen) })
-		started <- dir.start("old", sleeps, followThrough(sidecar("first", redis, "--require-command"),
+		first := sidecar("first", redis, "--require-command")
+		started <- dir.start("old", sleeps, followThrough(first,
 			func(r *http.Request) bool {
 				if asksForPermit(r) {
 					freeze()
@@ -57,6 +58,8 @@ var _ = Describe("A permit", func() {
 			})...)
 		Eventually(frozen).WithContext(ctx).Should(BeClosed())
 		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
+		Eventually(first.Output).WithContext(ctx).
+			Should(MatchRegexp("the term ends.*podlease exec does not answer|LeaderLost"))
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("outlasts its connection, which the sidecar closes in a flood", func(ctx SpecContext) {

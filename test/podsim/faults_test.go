@@ -50,6 +50,7 @@ func faults() []fault {
 		ordering("abdicate", 3, candidate.Event{Kind: candidate.Abdicate, Rest: s}),
 		ordering("pause", 2, candidate.Event{Kind: candidate.Pause}),
 		ordering("drain", 3, candidate.Event{Kind: candidate.Drain}),
+		ordering("retire", 2, candidate.Event{Kind: candidate.Retire}),
 		ordering("resume", 8, candidate.Event{Kind: candidate.Resume}),
 		lasting("cut off from the nodes", 4, func(p *pod) *int { return &p.cutOff }),
 		lasting("connections are refused", 4, func(p *pod) *int { return &p.refuses }),
@@ -59,7 +60,7 @@ func faults() []fault {
 		{"a process is killed", 5, func(p *pod) { p.anyProcess().kill() }},
 		{"a trap", 10, (*pod).setTrap},
 		{"a trap in the next holder", 5, func(p *pod) { pick(p.world, p.pods...).setTrap(); stepDown.do(p) }},
-		{"the role moves to and fro, and messages are late", 8, func(p *pod) {
+		{"the role moves to and fro", 8, func(p *pod) {
 			for i := range 4 {
 				p.after(time.Duration(i)*(p.times.StopBudget+50*ms), func() {
 					if next := p.target(); !p.calm {
@@ -72,6 +73,11 @@ func faults() []fault {
 		{"podlease exec freezes for long", 4, func(p *pod) {
 			if p.guard != nil {
 				p.guard.freeze(4 * permits.Patience(p.times.TTL))
+			}
+		}},
+		{"the keeper freezes for long", 2, func(p *pod) {
+			if p.keeper != nil {
+				p.keeper.freeze(2 * p.times.TTL)
 			}
 		}},
 		{"the container is paused", 2, func(p *pod) { p.pauseContainer(p.duration()) }},
@@ -217,12 +223,10 @@ func (w *world) runStalls() {
 func (w *world) endFaults() {
 	w.note("--- the faults end")
 	w.calm = true
-	if p := w.target(); w.chance(50) && !w.stallsOnly {
+	if p := w.target(); w.chance(50) {
 		p.note("stays broken")
 		p.stuck = true
-		if w.chance(50) {
-			p.anyProcess().freeze(s)
-		}
+		pick(w, func() {}, func() { p.anyProcess().freeze(s) }, func() { p.pauseContainer(s) })()
 		p.pausedForGood = len(p.commands) > 0 && p.commands[len(p.commands)-1].pausedTill > w.now
 	}
 	for _, p := range w.everyPod {

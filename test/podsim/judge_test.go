@@ -97,7 +97,7 @@ func (c *command) judgeStopSignal() {
 	}
 }
 
-// judgeDelays checks that nothing waits for an actor that has stopped, unless a fault hides that.
+// judgeDelays checks that only a fault delays a stop signal, a hand-over or an exit.
 func (p *pod) judgeDelays() {
 	if !p.mode.hasExec() {
 		return
@@ -110,6 +110,12 @@ func (p *pod) judgeDelays() {
 	}
 	if p.now > max(p.idleSince, p.stoppingSince)+p.times.StopBudget+s {
 		p.fail("the hand-over of %s waits for nothing", p.name)
+	}
+	for _, c := range p.commands {
+		due := p.plannedAt > c.began && p.now > p.plannedAt+p.times.StopBudget && p.deletedAt == 0
+		if due && c.main && c.stopSignal == 0 && p.undisturbed(c.began) {
+			p.fail("the stop signal for the command of %s is late", p.name)
+		}
 	}
 	if g := p.guard; g.runs() && g.askedAt != 0 && p.now > max(p.idleSince, g.askedAt)+s {
 		p.fail("podlease exec of %s does not exit after SIGTERM", p.name)

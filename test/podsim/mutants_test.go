@@ -1,7 +1,6 @@
 package podsim_test
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os/exec"
@@ -18,15 +17,21 @@ var (
 )
 
 // Random scenes must kill a mutant in minKills of killSeeds seeds. One kill may be luck.
-const killSeeds, minKills = 500, 5
+const killSeeds, minKills = 200, 10
 
 // mutant is a change of the product that breaks one rule.
 type mutant struct {
 	name string
-	harm string // a regular expression for the failure
-	in   string // the mode of the scenes, or "lead"
+	harm string   // a regular expression for the failure
+	in   []string // the flags that select its scenes
 	edit mutation.Edit
 }
+
+func in(m mode, th theme) []string {
+	return []string{"-run=^TestPods$", "-sim.mode=" + m.String(), "-sim.theme=" + string(th)}
+}
+
+func inLead() []string { return []string{"-run=^TestLead$"} }
 
 func edit(file, old, replacement string) mutation.Edit {
 	return mutation.Edit{File: "../../" + file, Old: old, New: replacement}
@@ -58,14 +63,10 @@ func (m mutant) mustDie(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	scenes := []string{"-run=^TestPods$", "-sim.mode=" + cmp.Or(m.in, worker.String())}
-	if m.in == "lead" {
-		scenes = []string{"-run=^TestLead$"}
-	}
 	args := append([]string{
 		"test", "-count=1", "-vet=off", "-overlay", overlay, ".", "-v",
 		"-sim.harm=" + m.harm, fmt.Sprint("-sim.seeds=", killSeeds), fmt.Sprint("-sim.failures=", minKills),
-	}, scenes...)
+	}, m.in...)
 	out, _ := exec.CommandContext(t.Context(), "go", args...).CombinedOutput() // it fails if it kills the mutant
 	rate := regexp.MustCompile(`(\d+) of \d+ seeds have failed`).FindSubmatch(out)
 	if rate == nil {

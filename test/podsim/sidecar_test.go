@@ -82,10 +82,11 @@ func (c *sidecar) step(e candidate.Event) election.Leadership {
 	return l
 }
 
-// noteEnd remembers for the rules whether an order has ended the term.
+// noteEnd remembers for the rules whether an order has ended the term of a Pod that stays.
 func (c *sidecar) noteEnd(e candidate.Event) {
 	c.plannedAt = 0
-	if slices.Contains([]candidate.EventKind{candidate.StepDown, candidate.Pause, candidate.Drain}, e.Kind) {
+	if slices.Contains([]candidate.EventKind{candidate.StepDown, candidate.Pause, candidate.Drain}, e.Kind) &&
+		!c.machine.Retired() && c.deletedAt == 0 {
 		c.plannedAt = c.now
 	}
 }
@@ -247,7 +248,7 @@ func (c *sidecar) forwarderReports(r protocol.Report) {
 // moment, and another fault then follows.
 func (c *sidecar) preemption(critical bool) time.Duration {
 	switch {
-	case critical && !c.calm && !c.stallsOnly && c.chance(20):
+	case critical && !c.calm && c.theme != stalls && c.chance(20):
 		c.disturbed()
 		c.after(ms, func() { c.inject(c.pod) })
 	case c.slow == 0 || !c.chance(20):

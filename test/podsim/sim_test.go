@@ -16,6 +16,7 @@ var (
 	oneSeed   = flag.Uint64("sim.seed", 0, "run only this seed, and print its events")
 	failures  = flag.Int("sim.failures", 1, "stop after this many failed seeds")
 	onlyMode  = flag.String("sim.mode", "", "run only scenes of this mode: worker, server, forwarded or restarts")
+	onlyTheme = flag.String("sim.theme", "", "run only scenes of this theme, see themes_test.go")
 	harm      = flag.String("sim.harm", "", "count only the failures that match this regular expression")
 )
 
@@ -26,8 +27,8 @@ func TestMain(m *testing.M) {
 
 // simulate runs the scene of a seed.
 func simulate(seed uint64, log func(string)) *world {
-	w := newWorld(seed, *onlyMode, log)
-	if w.stallsOnly {
+	w := newWorld(seed, *onlyMode, theme(*onlyTheme), log)
+	if w.theme == stalls {
 		w.runStalls()
 		w.judgeStalls()
 		return w
@@ -56,11 +57,19 @@ func search(t *testing.T, run func(seed uint64, log func(string)) string) {
 		}
 		if failure := run(seed, nil); failure != "" && counts.MatchString(failure) {
 			failed++
-			t.Errorf("seed %d: %s\nreplay it with: go test ./test/podsim -run %s -v -sim.seed=%d -sim.mode=%s",
-				seed, failure, t.Name(), seed, *onlyMode)
+			t.Errorf("seed %d: %s\nreplay it with: go test ./test/podsim -run %s -v -sim.seed=%d%s",
+				seed, failure, t.Name(), seed, selection())
 		}
 	}
 	t.Logf("%d of %d seeds have failed", failed, seed-*firstSeed)
+}
+
+// selection returns the flags that a replay needs besides its seed.
+func selection() string {
+	if *onlyMode+*onlyTheme == "" {
+		return ""
+	}
+	return " -sim.mode=" + *onlyMode + " -sim.theme=" + *onlyTheme
 }
 
 func TestPods(t *testing.T) {

@@ -4,6 +4,7 @@
 package podsim_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -36,13 +37,12 @@ func (m mode) hasForward() bool { return m == server || m == forwarded }
 // scene is what a seed draws before the first fault.
 type scene struct {
 	mode     mode
+	theme    theme
 	replicas int
 	times    timing.Times
 	grace    time.Duration
 	// contained says that podlease exec is the first process of its container.
 	contained bool
-	// stallsOnly says that the only faults are short stalls of the app's container, as at a CPU limit.
-	stallsOnly bool
 	// unkillable says that the children of commands outlive SIGKILL.
 	unkillable bool
 }
@@ -58,7 +58,6 @@ type world struct {
 	pods     []*pod
 	everyPod []*pod // also the removed ones
 
-	// faults are only some of all kinds, so that each combination of them is frequent.
 	faults  []fault
 	calm    bool   // the faults have ended
 	starts  int    // of commands and apps
@@ -66,8 +65,8 @@ type world struct {
 	log     func(line string)
 }
 
-// newWorld draws the mode too, unless onlyMode names one.
-func newWorld(seed uint64, onlyMode string, log func(string)) *world {
+// newWorld draws the mode and the theme too, unless the arguments name them.
+func newWorld(seed uint64, onlyMode string, onlyTheme theme, log func(string)) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: boot, log: log}
 	w.scene = scene{
 		mode: pick(w, worker, worker, worker, server, server, forwarded, restarts), replicas: pick(w, 2, 3),
@@ -78,8 +77,8 @@ func newWorld(seed uint64, onlyMode string, log func(string)) *world {
 			w.mode = m
 		}
 	}
-	w.stallsOnly, w.unkillable = w.mode.hasExec() && w.chance(10), w.chance(25)
-	w.faults = slices.DeleteFunc(faults(), func(f fault) bool { return f.name != "resume" && w.chance(50) })
+	w.theme = cmp.Or(onlyTheme, w.drawTheme())
+	w.faults, w.unkillable = w.faultsOfTheme(), w.chance(25) || w.theme == frozenGuards
 	if w.mode == restarts {
 		w.grace = 15 * s
 	}

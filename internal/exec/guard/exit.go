@@ -51,12 +51,10 @@ func (e *exitRequests) noteReply(now time.Duration, a Reply) {
 // asksToExit reports whether a signal asks a command to exit. That leaves out SIGHUP, after which
 // many programs only read their settings again.
 func (e *exitRequests) asksToExit(sig syscall.Signal) bool {
-	switch sig {
-	case e.stopSignal, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT:
-		return true
-	case 0, syscall.SIGHUP:
-		return false
-	default:
-		return sig == e.byKubelet
-	}
+	return e.alwaysAsksToExit(sig) || sig == e.byKubelet && sig != 0 && sig != syscall.SIGHUP
+}
+
+// alwaysAsksToExit is asksToExit for a Pod that is not being deleted.
+func (e *exitRequests) alwaysAsksToExit(sig syscall.Signal) bool {
+	return sig == e.stopSignal || sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == syscall.SIGQUIT
 }

@@ -148,7 +148,7 @@ func TestTheStopSignalOfTheImageIsTheOnlyOne(t *testing.T) {
 				f := s.activate("one")
 				steps[0](s)
 				steps[1](s)
-				s.reply(standby("shutting down"))
+				s.reply(guard.Reply{Reason: "shutting down", PodEnds: true})
 				if f.count(syscall.SIGTERM) != 0 {
 					t.Errorf("signals %v, want no SIGTERM", f.signals())
 				}
@@ -170,10 +170,28 @@ func TestACommandThatOutlivesAnotherSignalGetsItsStopSignalBeforeSIGKILL(t *test
 				steps[0](s)
 				steps[1](s)
 				over := s.now()
-				s.reply(standby("lost"))
+				s.reply(guard.Reply{Reason: "lost", PodEnds: true})
 				advance(time.Minute)
 				f.wantAt(syscall.SIGTERM, over+killIn/2)
 				f.wantAt(syscall.SIGKILL, over+killIn)
+			})
+		})
+	}
+}
+
+func TestAResumeTakesBackTheGuessThatASignalCameFromTheKubelet(t *testing.T) {
+	for name, steps := range deletions(active("one"), syscall.SIGUSR1) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newFixture(t)
+				f := s.activate("one")
+				steps[0](s)
+				steps[1](s)
+				s.reply(active("one"))
+				s.reply(standby("stepped down"))
+				f.wantAt(syscall.SIGTERM, s.now())
+				f.exit(0)
+				s.activate("two")
 			})
 		})
 	}

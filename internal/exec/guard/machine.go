@@ -110,7 +110,7 @@ func (m *Machine) emit(e Effect) { m.effects = append(m.effects, e) }
 // commandGone decides what follows a start.
 func (m *Machine) commandGone(result Result, err error) {
 	c := &m.command
-	if errors.Is(err, ErrTooLate) && c.exitAsked {
+	if errors.Is(err, ErrTooLate) && c.exitAsked() {
 		result, err = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}, nil
 	}
 	lost := c.lost || result.Interrupted
@@ -124,17 +124,17 @@ func (m *Machine) commandGone(result Result, err error) {
 		m.report(Interrupted, nil)
 	case err != nil:
 		m.report(Failed, &Effect{Kind: Exit, Err: err})
-	case lost && !c.exitAsked && m.ExitOnLoss:
+	case lost && !c.exitAsked() && m.ExitOnLoss:
 		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: errLostBefore.Error()}})
-	case lost && !c.exitAsked:
+	case lost && !c.exitAsked():
 		m.report(Interrupted, nil)
-	case result.Code != 0 && !c.exitAsked:
+	case result.Code != 0 && !c.exitAsked():
 		m.report(Failed, &Effect{Kind: Exit, Code: result.Code})
 	case result.Code != 0, c.runID == "":
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case lost:
 		m.report(Finished, exitAfterRecord(errLostBefore))
-	case m.InPod && c.signalledToExit:
+	case m.InPod && max(c.bySignal, c.byKubelet) == askedWhileRunning:
 		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
 		m.report(Finished, &Effect{Kind: Exit})
 	default:

@@ -25,14 +25,26 @@ type command struct {
 	grace     time.Duration  // see Reply.GracePeriod
 	ordered   stopping.Order // the keeper's last order, without its action
 
-	over            bool          // the term has ended
-	lost            bool          // it has ended while the command's own process ran
-	exitAsked       bool          // a signal has asked the guard to exit
-	signalledToExit bool          // it has come while that process ran
-	gotLastSignal   bool          // the last signal has come while that process ran
-	orphansBy       time.Duration // when the other processes get SIGKILL; 0 while that process runs
-	killed          bool
+	over          bool          // the term has ended
+	lost          bool          // it has ended while the command's own process ran
+	bySignal      exitRequest   // by a signal that always asks to exit
+	byKubelet     exitRequest   // by another signal, while the Pod is being deleted
+	gotLastSignal bool          // the last signal has come while the command's own process ran
+	orphansBy     time.Duration // when the other processes get SIGKILL; 0 while that process runs
+	killed        bool
 }
+
+// exitRequest says whether a signal has asked the guard to exit, and whether the command's own
+// process still ran then.
+type exitRequest uint8
+
+const (
+	notAsked exitRequest = iota
+	askedAfterExit
+	askedWhileRunning
+)
+
+func (c *command) exitAsked() bool { return max(c.bySignal, c.byKubelet) != notAsked }
 
 func (m *Machine) launch(a Reply) {
 	m.phase, m.command = running, command{runID: a.RunID, forgetful: a.Forgetful, grace: a.GracePeriod}
@@ -104,7 +116,7 @@ func (m *Machine) nextCheck() time.Duration {
 // order sends an action, or only news if there is none.
 func (m *Machine) order(action stopping.Action, sig syscall.Signal) {
 	c := &m.command
-	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: c.ordered.Asked || m.askedByKubelet()}
+	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: c.byKubelet != notAsked || c.bySignal != notAsked && m.exits.podEnds}
 	if o == c.ordered && action == stopping.NoAction {
 		return
 	}
@@ -185,22 +197,27 @@ func (m *Machine) pass(sig syscall.Signal) {
 		return
 	}
 	m.order(stopping.PassExit, sig)
-	m.exitAsked()
-}
-
-// askedByKubelet reports whether the last signal has probably come from the kubelet.
-func (m *Machine) askedByKubelet() bool { return m.exits.asksToExit(m.exits.byKubelet) }
-
-// noteKubelet handles a signal that the guard has passed on before the sidecar reported the deletion.
-func (m *Machine) noteKubelet() {
-	if !m.command.exitAsked && m.askedByKubelet() {
-		m.exitAsked()
+	if m.exits.alwaysAsksToExit(sig) {
+		m.askToExit(&c.bySignal)
 	}
 }
 
-func (m *Machine) exitAsked() {
-	c := &m.command
-	c.exitAsked, c.signalledToExit = true, c.signalledToExit || c.gotLastSignal
+// noteKubelet follows the guess that a signal has come from the kubelet. The sidecar may report the
+// deletion only after the guard has passed the signal on, and a resume takes the deletion back.
+func (m *Machine) noteKubelet() {
+	switch c := &m.command; {
+	case !m.exits.podEnds:
+		c.byKubelet = notAsked
+	case c.byKubelet == notAsked && m.exits.asksToExit(m.exits.byKubelet) &&
+		!m.exits.alwaysAsksToExit(m.exits.byKubelet):
+		m.askToExit(&c.byKubelet)
+	}
+}
+
+func (m *Machine) askToExit(by *exitRequest) {
+	if *by = max(*by, askedAfterExit); m.command.gotLastSignal {
+		*by = askedWhileRunning
+	}
 	m.hold()
 }
 
@@ -220,7 +237,7 @@ func (m *Machine) hold() {
 // first process. So its children have the grace period.
 func (m *Machine) commandExited(result Result) {
 	c, grace := &m.command, orphanGrace
-	if result.Signalled && (c.over || c.exitAsked || result.Interrupted) {
+	if result.Signalled && (c.over || c.exitAsked() || result.Interrupted) {
 		grace = max(grace, c.grace)
 	}
 	c.orphansBy = m.now + grace

@@ -87,6 +87,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	changes := make(chan Reply)
 	helpers.Go(func() { s.stream(ctx, changes) })
 	var change *Reply
+	var podEnds bool
 	for beatAt := s.Clock(); ctx.Err() == nil; {
 		if now := s.Clock(); now >= beatAt {
 			beatAt = now + heartbeatInterval
@@ -94,10 +95,12 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 		}
 		a := s.ask(ctx)
 		if a.Err != nil && change != nil && !change.Active {
-			change.Start = a.Start
+			change.Start, change.PodEnds = a.Start, podEnds // an event has no headers
 			a = *change // without a reply, the end of a term in the stream still counts
 		}
-		report(a)
+		if report(a); a.Err == nil {
+			podEnds = a.PodEnds
+		}
 		change = s.waitForNext(ctx, changes, a)
 	}
 	return nil
@@ -164,8 +167,9 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 	var err error
 	switch {
 	case start.Number == 0:
-		l, err = s.askState(ctx)
-		s.old = !l.Permits
+		if l, err = s.askState(ctx); err == nil {
+			s.old = !l.Permits
+		}
 	case s.old:
 		l, err = s.askOldSidecar(ctx, start)
 	default:
@@ -209,7 +213,6 @@ func replyOf(d sidecarclient.Document) Reply {
 	return Reply{
 		Active: d.Active, ValidFor: time.Duration(d.ValidForMs) * time.Millisecond,
 		Term: d.Term, FencingToken: d.FencingToken, RunID: d.RunID, State: election.State(d.State), Reason: d.Reason,
-		PodEnds: d.Retired,
 	}
 }
 

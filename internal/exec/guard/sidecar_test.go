@@ -270,6 +270,26 @@ func TestOnlyASidecarThatWaitsForTheCommandGivesAPermit(t *testing.T) {
 	}
 }
 
+func TestAFailedRequestDoesNotMakeTheSidecarAnOldOne(t *testing.T) {
+	f, s, updates := startFollowing(t)
+	f.set(func(w http.ResponseWriter) {
+		w.Header().Set("Podlease-Permits", "true")
+		replies(http.StatusOK, activeDocument)(w)
+	})
+	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && !a.Forgetful })
+	f.set(replies(http.StatusBadGateway, ""))
+	waitForReply(t, updates, func(a guard.Reply) bool { return a.Err != nil })
+	s.Begin(guard.Start{Number: 1, Term: "one"})
+	waitForReply(t, updates, func(a guard.Reply) bool {
+		return a.Start == 1 && !errors.Is(a.Err, context.DeadlineExceeded)
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if got := f.controlRequests[0]; got != "/v1/command/running" {
+		t.Errorf("request %q, want one for a permit", got)
+	}
+}
+
 func TestADrainIsADeletionOnlyIfTheHookHasSentIt(t *testing.T) {
 	f, _, updates := startFollowing(t)
 	for _, deleted := range []bool{false, true} {

@@ -89,7 +89,7 @@ type stopSignal uint8
 
 const (
 	notAsked       stopSignal = iota
-	askedOtherwise            // by another signal, which may not end it
+	askedOtherwise            // by SIGTERM, which is not the stop signal
 	askedByKeeper             // the same signal from the guard would be a second one
 	asked
 )
@@ -112,6 +112,7 @@ type Machine struct {
 	started  bool
 	ended    bool // the term has ended
 	stop     stopSignal
+	guessed  bool // the last Order.Asked
 	waiting  []waitingSignal
 
 	exited    bool          // the command's own process
@@ -165,9 +166,7 @@ func (m *Machine) record(e Event) {
 	for _, o := range e.Orders {
 		m.reportAt = m.now + guardSilence
 		m.reschedule(o.Schedule)
-		if o.Asked {
-			m.stop = max(m.stop, askedOtherwise)
-		}
+		m.guessed = o.Asked
 	}
 	if e.GuardDied {
 		m.schedule = term.Schedule{}
@@ -224,7 +223,8 @@ func (m *Machine) pass(sig syscall.Signal, exits bool) {
 // askToExit sends the stop signal at the end of the term. A command that has got another signal
 // instead gets it only if it outlives that one, shortly before SIGKILL.
 func (m *Machine) askToExit() {
-	if m.ended && (m.stop == notAsked || m.stop == askedOtherwise && m.now >= m.schedule.SignalAll) {
+	waits := (m.stop == askedOtherwise || m.guessed) && m.now < m.schedule.SignalAll
+	if m.ended && m.stop <= askedOtherwise && !waits {
 		m.stop = askedByKeeper
 		m.enqueue(m.Stop, true)
 	}

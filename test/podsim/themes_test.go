@@ -1,0 +1,41 @@
+package podsim_test
+
+import "slices"
+
+// theme says which faults a scene has. Most overlaps need two or three kinds at once, which is rare
+// among all kinds. So a mixed scene draws half of them, and each other theme aims at one rule.
+type theme string
+
+const (
+	mixed         theme = "mixed"
+	stalls        theme = "stalls" // only short stalls of the app's container, as at a CPU limit
+	frozenGuards  theme = "frozen-guards"
+	frozenKeepers theme = "frozen-keepers"
+	deletions     theme = "deletions"
+	starts        theme = "starts"
+	connections   theme = "connections"
+)
+
+func (w *world) drawTheme() theme {
+	if !w.mode.hasExec() {
+		return pick(w, mixed, mixed, connections)
+	}
+	return pick(w, mixed, mixed, mixed, mixed, mixed, mixed, stalls, frozenGuards, frozenKeepers,
+		deletions, starts, connections)
+}
+
+// faultsOfTheme always includes resume, or a pause would end the scene early.
+func (w *world) faultsOfTheme() []fault {
+	names := map[theme][]string{
+		frozenGuards:  {"step down", "podlease exec freezes for long"},
+		frozenKeepers: {"cut off from the nodes", "the keeper freezes for long"},
+		deletions:     {"the Pod is deleted", "retire", "a signal", "the lease ends early", "step down"},
+		starts:        {"a trap in the next holder"},
+		connections: {
+			"step down", "connections are closed", "connections are refused", "the role moves to and fro",
+		},
+	}[w.theme]
+	return slices.DeleteFunc(faults(), func(f fault) bool {
+		return f.name != "resume" && !slices.Contains(names, f.name) && (w.theme != mixed || w.chance(50))
+	})
+}
