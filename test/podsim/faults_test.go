@@ -203,6 +203,9 @@ func (w *world) runFaults() {
 			w.inject(p)
 			w.runUntil(w.now + w.upTo(pick(w, 10*ms, s, w.times.TTL/2)))
 		}
+		if w.chance(70) { // or pauses and back-offs would leave most faults without a holder
+			w.resumeAll()
+		}
 		w.runUntil(w.now + w.upTo(w.times.TTL))
 	}
 }

@@ -107,7 +107,8 @@ func (p *process) freeze(d time.Duration) {
 	p.disturbed()
 	thawed := false
 	thaw := func() {
-		if thawed || p.stuck && p.name != keeperName {
+		// A guard that runs continues its keeper.
+		if thawed || p.stuck && (p.name != keeperName || !p.guard.runs()) {
 			return
 		}
 		p.note("%s thaws", p.name)

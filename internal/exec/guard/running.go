@@ -116,7 +116,7 @@ func (m *Machine) nextCheck() time.Duration {
 // order sends an action, or only news if there is none.
 func (m *Machine) order(action stopping.Action, sig syscall.Signal) {
 	c := &m.command
-	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: c.byKubelet != notAsked || c.bySignal != notAsked && m.exits.podEnds}
+	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: c.exitAsked() && m.exits.podEnds}
 	if o == c.ordered && action == stopping.NoAction {
 		return
 	}

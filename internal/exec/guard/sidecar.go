@@ -96,7 +96,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 		a := s.ask(ctx)
 		if a.Err != nil && change != nil && !change.Active {
 			change.Start, change.PodEnds = a.Start, podEnds // an event has no headers
-			a = *change // without a reply, the end of a term in the stream still counts
+			a = *change                                     // without a reply, the end of a term in the stream still counts
 		}
 		if report(a); a.Err == nil {
 			podEnds = a.PodEnds
