@@ -174,6 +174,7 @@ linters:
             - github.com/podlease/podlease/internal/base/plaintext$
             - github.com/podlease/podlease/pkg/redlock$
             - github.com/go-logr/logr
+            - github.com/redis/go-redis/v9
         redislock:
           list-mode: strict
           files: ["**/pkg/redislock/*.go", "!$test"]
@@ -226,6 +227,7 @@ linters:
             - github.com/podlease/podlease/pkg/election$
             - github.com/podlease/podlease/pkg/redlock$
             - github.com/go-logr/logr
+            - github.com/redis/go-redis/v9/logging
         statusapi:
           list-mode: strict
           files: ["**/internal/sidecar/statusapi/*.go", "!$test"]

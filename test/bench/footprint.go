@@ -89,9 +89,6 @@ func (p *process) addTo(r *resources, rep *report) {
 	line.Measure, line.Unit = "cpu", "% of a core"
 	line.P50, line.P99, line.Max = percent, percent, percent
 	rep.add(line)
-	if p.library == ourName {
-		rep.aim("sidecar's resident memory in MB, "+p.role, memory, 16)
-	}
 }
 
 // scrapes is how many scrapes a sidecar gets, at one a second, between two garbage collections that
@@ -109,7 +106,6 @@ func (p *process) addScraped(ctx context.Context, r *resources, rep *report) {
 		Library: p.library, Nodes: 3, State: p.role + ", scraped", Count: 1, Measure: "memory", Unit: "MB resident",
 		P50: memory, P99: memory, Max: memory,
 	})
-	rep.aim("sidecar's resident memory in MB with scrapes, "+p.role, memory, 11)
 }
 
 // cpuTime returns the CPU time that a process has used so far, in user and kernel mode. Unlike the

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	redislog "github.com/redis/go-redis/v9/logging"
+
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 )
@@ -24,6 +26,7 @@ func Main(version string) int {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
 	}
+	redislog.Disable() // go-redis would write to standard error itself, which may block
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

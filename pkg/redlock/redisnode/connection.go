@@ -2,9 +2,14 @@ package redisnode
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"net"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
 // connection is one network connection. The worker decides when to reconnect, so that no command
@@ -12,84 +17,129 @@ import (
 type connection struct {
 	raw        net.Conn // below TLS
 	stream     net.Conn // carries the Redis protocol
-	replies    *bufio.Reader
-	unresolved error // see dialServer
-
-	firstBytes []byte // from the server; they show why it refuses a connection
-	padded     bool   // the credentials have a second form, see Node.credentials
-}
-
-func newConnection(raw, stream net.Conn, unresolved error) *connection {
-	l := &connection{raw: raw, stream: stream, unresolved: unresolved}
-	l.replies = bufio.NewReader(l)
-	return l
+	unresolved error    // see dialServer
 }
 
 func (l *connection) close() { _ = l.raw.Close() }
 
-// Read reads from the server, and keeps its first bytes.
-func (l *connection) Read(p []byte) (int, error) {
-	n, err := l.stream.Read(p)
-	if n > 0 && l.firstBytes == nil {
-		l.firstBytes = append([]byte(nil), p[:min(n, 200)]...)
+// client is a go-redis client that has one connection and cannot make another one. So it never
+// repeats a command, and never reaches a server that the node has not checked. Its Close leaves
+// the connection open.
+type client struct {
+	*redis.Client
+	conn     *lentConn
+	padded   bool // the credentials have a second form, see Node.credentials
+	loggedIn atomic.Bool
+}
+
+var errNoRedial = errors.New("the connection was lost")
+
+// clientBufferSize is enough for most commands and replies. The default of go-redis is eight times
+// as much.
+const clientBufferSize = 4096
+
+// newClient returns a client that logs in with its first command. It uses RESP2, as the lock's
+// requests do. It sends no command that the smallest ACL forbids. It selects no database:
+// initialize does that, and channels belong to no database.
+func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
+	user, password, padded, err := n.credentials(ctx)
+	if err != nil {
+		return nil, err
 	}
+	c := &client{conn: lend(l.stream), padded: padded}
+	var dialed atomic.Bool
+	c.Client = redis.NewClient(&redis.Options{
+		Network: n.addr.Network, Addr: n.addr.Endpoint, Username: user, Password: password,
+		Dialer: func(context.Context, string, string) (net.Conn, error) {
+			if dialed.Swap(true) {
+				return nil, errNoRedial
+			}
+			return c.conn, nil
+		},
+		OnConnect: func(context.Context, *redis.Conn) error {
+			c.loggedIn.Store(true)
+			return nil
+		},
+		Protocol:                 2,
+		DisableIdentity:          true,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		MaxRetries:               -1,
+		DialerRetries:            1,
+		ContextTimeoutEnabled:    true,
+		ReadTimeout:              n.cfg.DialTimeout,
+		WriteTimeout:             n.cfg.DialTimeout,
+		PoolSize:                 1,
+		PipelinePoolSize:         -1,
+		ReadBufferSize:           clientBufferSize,
+		WriteBufferSize:          clientBufferSize,
+	})
+	return c, nil
+}
+
+// handshakeError adds what the client knows to an error of its first commands.
+func (c *client) handshakeError(err error) error {
+	switch {
+	case !isReply(err):
+		return &handshakeError{firstBytes: c.conn.firstBytes, err: cmp.Or(c.conn.failure, err)}
+	case !c.loggedIn.Load():
+		return &loginError{err, c.padded}
+	}
+	return err
+}
+
+// lentConn is a connection as go-redis sees it. go-redis allocates whatever size a reply announces,
+// so one server could end the process. Read passes on only whole replies within the bounds of
+// readReply, and one at a time.
+type lentConn struct {
+	net.Conn
+	ahead    *bufio.Reader
+	received []byte // go-redis has not read them yet
+	checked  int    // how many of them belong to a whole reply
+
+	firstBytes []byte // from the server; they show why it refuses a connection
+	failure    error  // of the last Read; go-redis drops the outer error during a login
+}
+
+func lend(stream net.Conn) *lentConn {
+	c := &lentConn{Conn: stream}
+	c.ahead = bufio.NewReader(readerFunc(c.receive))
+	return c
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+func (c *lentConn) receive(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && c.firstBytes == nil {
+		c.firstBytes = append([]byte(nil), p[:min(n, 200)]...)
+	}
+	c.received = append(c.received, p[:n]...)
 	return n, err
-}
-
-// handshakeError adds the first bytes from the server to an error of the handshake.
-func (l *connection) handshakeError(err error) error {
-	if _, secrets := errors.AsType[*credentialsError](err); secrets || isReply(err) {
-		return err
-	}
-	return &handshakeError{firstBytes: l.firstBytes, err: err}
-}
-
-// result is the reply to one command of a handshake: a value, or the server's refusal.
-type result struct {
-	value   any
-	refusal error
-}
-
-func (r result) text() string {
-	text, _ := r.value.(string)
-	return text
-}
-
-// field returns a value of a map. RESP2 sends a map as a list in which each name precedes its value.
-func (r result) field(name string) string {
-	list, _ := r.value.([]any)
-	for i := 0; i+1 < len(list); i += 2 {
-		if key, _ := list[i].(string); key == name {
-			return result{value: list[i+1]}.text()
-		}
-	}
-	return ""
 }
 
 // helloDepth is how deep the reply to HELLO is: it lists the arguments of each module.
 const helloDepth = 4
 
-// exchange sends commands in one write, and reads their replies until the deadline of ctx. After
-// an error, the connection is useless.
-func (l *connection) exchange(ctx context.Context, commands ...[]string) ([]result, error) {
-	deadline, _ := ctx.Deadline()
-	if err := l.stream.SetDeadline(deadline); err != nil {
-		return nil, err
-	}
-	var b []byte
-	for _, command := range commands {
-		b = appendCommand(b, command...)
-	}
-	if _, err := l.stream.Write(b); err != nil {
-		return nil, err
-	}
-	results := make([]result, len(commands))
-	for i := range results {
-		v, err := readNested(l.replies, helloDepth)
-		if err != nil && !isReply(err) {
-			return nil, err
+func (c *lentConn) Read(p []byte) (int, error) {
+	if c.checked == 0 {
+		if _, err := readNested(c.ahead, helloDepth); err != nil && !isReply(err) {
+			c.failure = err
+			return 0, err
 		}
-		results[i] = result{v, err}
+		c.checked = len(c.received) - c.ahead.Buffered()
 	}
-	return results, nil
+	n := copy(p, c.received[:c.checked])
+	c.received, c.checked = c.received[n:], c.checked-n
+	return n, nil
 }
+
+// awaitReply waits until a reply begins to arrive.
+func (c *lentConn) awaitReply() error {
+	_, err := c.ahead.Peek(1)
+	return err
+}
+
+// Close leaves the connection to its owner.
+func (c *lentConn) Close() error { return nil }

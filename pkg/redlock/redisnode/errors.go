@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -69,7 +71,7 @@ func notExecuted(err error) bool {
 }
 
 func isReply(err error) bool {
-	_, ok := errors.AsType[replyError](err)
+	_, ok := errors.AsType[redis.Error](err)
 	return ok
 }
 
@@ -117,7 +119,7 @@ func (n *Node) classify(err error) (redlock.ErrorKind, string) {
 	if script, ok := errors.AsType[*scriptError](err); ok {
 		return diagnoseReply(script.msg)
 	}
-	if reply, ok := errors.AsType[replyError](err); ok {
+	if reply, ok := errors.AsType[redis.Error](err); ok {
 		return diagnoseReply(reply.Error())
 	}
 	if early, ok := errors.AsType[*handshakeError](err); ok {
@@ -244,8 +246,10 @@ func (e *handshakeError) Error() string {
 
 func (e *handshakeError) Unwrap() error { return e.err }
 
-// isReply reports whether the server began with an error reply.
-func (e *handshakeError) isReply() bool { return len(e.firstBytes) > 1 && e.firstBytes[0] == '-' }
+// isReply reports whether the server began with an error reply, and sent nothing worse after it.
+func (e *handshakeError) isReply() bool {
+	return len(e.firstBytes) > 1 && e.firstBytes[0] == '-' && !errors.Is(e.err, errProtocol)
+}
 
 // tlsAlert is the first byte of the record with which a TLS server rejects plain text.
 const tlsAlert = 0x15

@@ -3,11 +3,28 @@ package redisnode
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/podlease/podlease/pkg/redlock"
 )
+
+// handshake lets go-redis prepare the connection. Its client is closed afterwards, so it never sees
+// a request of the lock.
+func (n *Node) handshake(ctx context.Context, s *session) error {
+	c, err := n.newClient(ctx, s.connection)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	conn := c.Conn()
+	defer func() { _ = conn.Close() }()
+	if err := n.initialize(ctx, s, pipeline{conn.Pipeline(), c}); err != nil {
+		return c.handshakeError(err)
+	}
+	return nil
+}
 
 // initialize logs in, selects the database, loads the script and reads INFO. The login and SELECT
 // must succeed. The other commands may be unavailable:
@@ -15,48 +32,48 @@ import (
 //   - CLIENT SETNAME only helps people.
 //   - Without SCRIPT LOAD, a request carries the source of the script.
 //   - Without INFO, HELLO shows the server's mode and role, and rule 2 covers its restarts.
-func (n *Node) initialize(ctx context.Context, s *session) error {
-	if err := n.login(ctx, s.connection); err != nil {
-		return err
-	}
-	var commands [][]string
+func (n *Node) initialize(ctx context.Context, s *session, pipe pipeline) error {
+	var selected *redis.StatusCmd
 	if n.addr.DB != 0 {
-		commands = append(commands, []string{"select", strconv.Itoa(n.addr.DB)})
+		selected = pipe.Select(ctx, n.addr.DB)
 	}
 	if n.cfg.ClientName != "" {
-		commands = append(commands, []string{"client", "setname", n.cfg.ClientName})
+		pipe.ClientSetName(ctx, n.cfg.ClientName)
 	}
-	commands = append(commands, loadScript(lockSource), info("server"), info("replication"), info("memory"))
-	got, err := s.request(ctx, commands...)
-	if err != nil {
+	pipe.ScriptLoad(ctx, lockSource)
+	server, replication, memory := pipe.Info(ctx, "server"), pipe.Info(ctx, "replication"), pipe.Info(ctx, "memory")
+	if err := pipe.exchange(ctx); err != nil {
 		return err
 	}
-	if n.addr.DB != 0 && got[0].refusal != nil {
-		return &databaseError{n.addr.DB, got[0].refusal}
+	if selected != nil && selected.Err() != nil {
+		return &databaseError{n.addr.DB, selected.Err()}
 	}
-	sections := got[len(got)-3:]
-	server := sections[0].text()
-	s.eligibility = parseEligibility(server, sections[1].text(), sections[2].text())
+	s.eligibility = parseEligibility(server.Val(), replication.Val(), memory.Val())
 	if !s.eligibility.known {
-		return s.readHello(ctx)
+		return s.readHello(ctx, pipe)
 	}
-	s.runID = strings.Clone(infoField(server, "run_id")) // so that the rest of INFO is freed
-	return s.loadServerScripts(ctx, server)
+	s.runID = strings.Clone(infoField(server.Val(), "run_id")) // so that the rest of INFO is freed
+	return s.loadServerScripts(ctx, pipe, server.Val())
 }
 
-func loadScript(source string) []string { return []string{"script", "load", source} }
+// pipeline collects commands of the handshake.
+type pipeline struct {
+	redis.Pipeliner
+	client *client
+}
 
-func info(section string) []string { return []string{"info", section} }
-
-// request sends commands of the handshake. It tolerates only that a command is unavailable.
-func (s *session) request(ctx context.Context, commands ...[]string) ([]result, error) {
-	got, err := s.exchange(ctx, commands...)
-	for _, r := range got {
-		if r.refusal != nil && !unavailable(r.refusal) {
-			return nil, r.refusal
+// exchange sends the commands. It tolerates only that a command is unavailable.
+func (p pipeline) exchange(ctx context.Context) error {
+	commands, err := p.Exec(ctx)
+	if err != nil && (!isReply(err) || !p.client.loggedIn.Load()) {
+		return err
+	}
+	for _, command := range commands {
+		if err := command.Err(); err != nil && !unavailable(err) {
+			return err
 		}
 	}
-	return got, err
+	return nil
 }
 
 // unavailable reports whether the server does not offer a command to this user. Other errors, such
@@ -86,30 +103,33 @@ func (e *databaseError) Error() string {
 func (e *databaseError) Unwrap() error { return e.reply }
 
 // readHello checks the mode and the role of a server that refuses INFO. No ACL forbids HELLO.
-func (s *session) readHello(ctx context.Context) error {
-	got, err := s.request(ctx, []string{"hello", "2"})
-	if err != nil {
+func (s *session) readHello(ctx context.Context, pipe pipeline) error {
+	hello := pipe.Hello(ctx, 2, "", "", "")
+	if err := pipe.exchange(ctx); err != nil {
 		return err
 	}
-	s.eligibility = s.eligibility.withRole(got[0].field("mode"), got[0].field("role"), "another server")
+	mode, _ := hello.Val()["mode"].(string)
+	role, _ := hello.Val()["role"].(string)
+	s.eligibility = s.eligibility.withRole(mode, role, "another server")
 	return nil
 }
 
 // loadServerScripts loads the scripts for this server process, and then reads the run_id again:
 // behind a proxy, another server may have received them.
-func (s *session) loadServerScripts(ctx context.Context, server string) error {
+func (s *session) loadServerScripts(ctx context.Context, pipe pipeline, server string) error {
 	if !alphanumeric(s.runID) {
 		return nil
 	}
-	got, err := s.request(ctx,
-		loadScript(forServer(lockTemplate, s.runID)), loadScript(forServer(claimTemplate, s.runID)), info("server"))
-	if err != nil {
+	lock := pipe.ScriptLoad(ctx, forServer(lockTemplate, s.runID))
+	claim := pipe.ScriptLoad(ctx, forServer(claimTemplate, s.runID))
+	after := pipe.Info(ctx, "server")
+	if err := pipe.exchange(ctx); err != nil {
 		return err
 	}
-	if lock, claim, after := got[0], got[1], got[2]; lock.refusal == nil && infoField(after.text(), "run_id") == s.runID {
-		s.scriptHash, s.serverID = lock.text(), s.runID
+	if lock.Err() == nil && infoField(after.Val(), "run_id") == s.runID {
+		s.scriptHash, s.serverID = lock.Val(), s.runID
 		if supportsSetGet(infoField(server, "redis_version")) {
-			s.claimHash = claim.text()
+			s.claimHash = claim.Val()
 		}
 	}
 	return nil

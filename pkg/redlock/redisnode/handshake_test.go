@@ -3,9 +3,13 @@ package redisnode_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -28,6 +32,11 @@ func answering(name string, reply func() string) *fakeServer {
 	DeferCleanup(fake.close)
 	return fake
 }
+
+// goRedisLog counts the lines that go-redis would write to standard error.
+type goRedisLog struct{ lines atomic.Int32 }
+
+func (l *goRedisLog) Printf(context.Context, string, ...any) { l.lines.Add(1) }
 
 const busy = "-BUSY Redis is busy running a script.\r\n"
 
@@ -144,6 +153,37 @@ var _ = Describe("the handshake", func() {
 		Entry("the mark and the line belong to it", "\ufeffsecret\n", "\ufeffsecret\n"),
 		Entry("spaces belong to it", " secret ", " secret "),
 	)
+
+	DescribeTable("refuses a reply that announces more than the process can hold", func(command, reply string) {
+		fake := answering(command, func() string { return reply })
+		Expect(errorOf(open(redisnode.Config{Address: fake.addr()}), take("a"))).
+			To(beRefused(redlock.KindOther, "a size is"))
+	},
+		Entry("in the login", "hello", "*9999999999999998\r\n"),
+		Entry("after the login", "info", "$9999999999999999\r\n"),
+	)
+
+	It("repeats no command on a connection, and writes nothing to the log of go-redis", func() {
+		var log goRedisLog
+		redis.SetLogger(&log)
+		DeferCleanup(logging.Enable)
+		var loads atomic.Int32
+		fake := answering("script", func() string {
+			return []string{"", "-LOADING Redis is loading the dataset in memory\r\n"}[loads.Add(1)%2]
+		})
+		var dials atomic.Int32
+		node := open(redisnode.Config{
+			Address: fake.addr(),
+			Dial: func(ctx context.Context, network, endpoint string) (net.Conn, error) {
+				dials.Add(1)
+				return new(net.Dialer).DialContext(ctx, network, endpoint)
+			},
+		})
+		Eventually(dials.Load).Should(BeNumerically(">", 3))
+		Expect(node.Close()).To(Succeed())
+		Expect(loads.Load()).To(BeNumerically("<=", dials.Load()))
+		Expect(log.lines.Load()).To(BeZero())
+	})
 
 	It("escapes the text of a refusal", func() {
 		fake := answering("info", func() string { return "-LOADING \x1b[2J\r\n" })

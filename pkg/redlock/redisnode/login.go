@@ -12,44 +12,20 @@ import (
 // credentials returns the user and the password for a connection. A byte order mark or a blank
 // line usually comes from an editor, but may belong to the password. Only the server knows, so
 // the node uses one form until the server refuses it.
-func (n *Node) credentials(ctx context.Context, l *connection) (user, password string, err error) {
+func (n *Node) credentials(ctx context.Context) (user, password string, padded bool, err error) {
 	if n.cfg.Credentials == nil {
-		return n.cfg.Username, "", nil
+		return n.cfg.Username, "", false, nil
 	}
 	user, password, err = n.cfg.Credentials(ctx)
 	if err != nil {
-		return "", "", &credentialsError{err}
+		return "", "", false, &credentialsError{err}
 	}
 	cleanUser, cleanPassword := plaintext.Credentials(user, password)
-	l.padded = cleanUser != user || cleanPassword != password
+	padded = cleanUser != user || cleanPassword != password
 	if n.cleanCredentials.Load() {
 		user, password = cleanUser, cleanPassword
 	}
-	return cmp.Or(user, n.cfg.Username), password, nil
-}
-
-// login logs in with HELLO, or with AUTH if the server refuses that. HELLO also works if a server
-// needs no password yet.
-func (n *Node) login(ctx context.Context, l *connection) error {
-	user, password, err := n.credentials(ctx, l)
-	if err != nil {
-		return err
-	}
-	hello, auth := []string{"hello", "2"}, []string{"auth", user, password}
-	if password != "" {
-		hello = append(hello, "auth", cmp.Or(user, "default"), password)
-	}
-	if user == "" {
-		auth = []string{"auth", password}
-	}
-	got, err := l.exchange(ctx, hello)
-	if err != nil || got[0].refusal == nil || password == "" {
-		return err
-	}
-	if got, err = l.exchange(ctx, auth); err != nil || got[0].refusal == nil {
-		return err
-	}
-	return &loginError{got[0].refusal, l.padded}
+	return cmp.Or(user, n.cfg.Username), password, padded, nil
 }
 
 // connect makes a session. If the server refuses one form of the credentials, it tries the other.

@@ -5,6 +5,9 @@
 // stay in order, and none waits for a connection pool. One goroutine reads the replies. Another
 // one connects in the background, so that a command never spends its time on reconnecting if
 // the node already knows that the connection is lost.
+//
+// go-redis logs in, prepares each connection and runs the subscriptions. It never sees a request of
+// the lock, so it cannot repeat one or send it to another server.
 package redisnode
 
 import (

@@ -16,8 +16,7 @@ import (
 func (n *Node) readReplies(s *session) {
 	defer close(s.readerDone)
 	n.watch.see(s.identity())
-	s.replies.Reset(replyReader{n, s})
-	err := n.handleReplies(s, s.replies)
+	err := n.handleReplies(s, bufio.NewReader(replyReader{n, s}))
 	n.mu.Lock()
 	n.session = nil
 	if s.broken != nil {

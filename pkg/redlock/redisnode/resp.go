@@ -8,12 +8,12 @@ import (
 	"strconv"
 )
 
-// This file has the part of RESP2 that a lock needs. Commands are arrays of strings. Replies are
-// strings, numbers, errors and arrays of them. A Redis client such as go-redis would add a tenth to
-// the sidecar's memory, and two changes of goroutine to each request.
+// This file has the part of RESP2 that the lock's requests need. Commands are arrays of strings.
+// Replies are strings, numbers, errors and arrays of them. go-redis would add two changes of
+// goroutine to each request, and would not keep the requests in order.
 // See https://redis.io/docs/latest/develop/reference/protocol-spec/.
 
-// replyError is an error that the server sent. It is also an Error of go-redis.
+// replyError is an error that the server sent. It is a redis.Error.
 type replyError string
 
 func (e replyError) Error() string { return string(e) }

@@ -27,7 +27,7 @@ func (n *Node) dial(ctx context.Context) (*connection, error) {
 		_ = conn.Close()
 		return nil, err
 	}
-	return newConnection(conn, stream, unresolved), nil
+	return &connection{raw: conn, stream: stream, unresolved: unresolved}, nil
 }
 
 func (n *Node) secure(ctx context.Context, raw net.Conn) (net.Conn, error) {
@@ -118,9 +118,9 @@ func (n *Node) newSession() (*session, error) {
 	}
 	s := &session{connection: l, connectionID: "connection-" + rand.Text(), readerDone: make(chan struct{})}
 	s.stopAutoClose = context.AfterFunc(n.ctx, func() { _ = l.raw.Close() })
-	if err := n.initialize(ctx, s); err != nil {
+	if err := n.handshake(ctx, s); err != nil {
 		s.close()
-		return nil, l.handshakeError(err)
+		return nil, err
 	}
 	if l.unresolved != nil && s.serverID != n.known.Load().serverID {
 		s.close()

@@ -3,11 +3,14 @@ package redisnode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -76,7 +79,7 @@ type listener struct {
 
 	// Guarded by the node's listening.
 	subscribers map[string][]*subscriber // by channel
-	conn        *connection              // nil without a connection
+	conn        *pubSub                  // nil without a connection
 }
 
 // join adds a subscriber. The first one starts a listener.
@@ -93,7 +96,7 @@ func (n *Node) join(s *subscriber) {
 	}
 	l.subscribers[s.channel] = append(l.subscribers[s.channel], s)
 	if l.conn != nil {
-		l.send("subscribe", s.channel)
+		l.conn.subscribe(s.channel)
 	}
 }
 
@@ -115,17 +118,51 @@ func (n *Node) leave(s *subscriber) {
 		l.stop()
 		n.listener = nil
 	case l.conn != nil:
-		l.send("unsubscribe", s.channel)
+		l.conn.unsubscribe(s.channel)
 	}
 }
 
-// send writes a command. If that fails, the reader sees the closed connection. It needs the node's
-// listening.
-func (l *listener) send(words ...string) {
-	_ = l.conn.stream.SetWriteDeadline(time.Now().Add(l.n.cfg.DialTimeout))
-	if _, err := l.conn.stream.Write(appendCommand(nil, words...)); err != nil {
-		l.conn.close()
+// pubSub is the connection for notices. The client's WriteTimeout bounds each command.
+type pubSub struct {
+	*connection
+	client   *client
+	channels *redis.PubSub
+}
+
+func (p *pubSub) subscribe(channel string) {
+	p.closeAfter(p.channels.Subscribe(context.Background(), channel))
+}
+
+func (p *pubSub) unsubscribe(channel string) {
+	p.closeAfter(p.channels.Unsubscribe(context.Background(), channel))
+}
+
+func (p *pubSub) ping() { p.closeAfter(p.channels.Ping(context.Background())) }
+
+// closeAfter closes the connection if a command was not written, so that the reader sees it.
+func (p *pubSub) closeAfter(err error) {
+	if err != nil {
+		p.close()
 	}
+}
+
+// receive waits for a message to begin, and then reads it within the timeout. A timeout error means
+// that none has begun to arrive.
+func (p *pubSub) receive(wait, timeout time.Duration) (msg any, err error) {
+	_ = p.stream.SetReadDeadline(time.Now().Add(wait))
+	if err := p.client.conn.awaitReply(); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if r := recover(); r != nil { // go-redis panics if a message lacks a field
+			msg, err = nil, fmt.Errorf("%w: %v", errProtocol, r)
+		}
+	}()
+	msg, err = p.channels.ReceiveTimeout(context.Background(), timeout)
+	if timedOut(err) {
+		return nil, errHalfMessage
+	}
+	return msg, err
 }
 
 // run keeps the listener connected. It connects after the connection for commands, because leases
@@ -183,48 +220,57 @@ func (l *listener) listen(ctx context.Context) (answered bool, err error) {
 	defer conn.close()
 	defer context.AfterFunc(ctx, func() { _ = conn.raw.Close() })()
 
-	if err := l.n.login(dctx, conn); err != nil {
-		return false, conn.handshakeError(err)
+	c, err := l.n.newClient(dctx, conn)
+	if err != nil {
+		return false, err
 	}
-	l.use(conn)
-	defer l.use(nil)
-	return l.serve(ctx, conn)
+	defer func() { _ = c.Close() }()
+	p := &pubSub{conn, c, c.Subscribe(dctx)}
+	defer func() { _ = p.channels.Close() }()
+	first, ok := l.anyChannel()
+	if !ok {
+		return false, ctx.Err() // the last subscriber has stopped the listener
+	}
+	if err := p.channels.Subscribe(dctx, first); err != nil { // logs in, so it must not hold the mutex
+		return false, c.handshakeError(err)
+	}
+	l.use(p, first)
+	defer l.disconnected()
+	return l.serve(ctx, p)
 }
 
-// use sets the connection, which may be nil, and subscribes to all channels on it.
-func (l *listener) use(conn *connection) {
+func (l *listener) anyChannel() (channel string, ok bool) {
 	l.n.listening.Lock()
 	defer l.n.listening.Unlock()
-	if l.conn = conn; conn == nil {
-		return
-	}
 	for channel := range l.subscribers {
-		l.send("subscribe", channel) // one by one, because the ACL may forbid some
+		return channel, true
 	}
+	return "", false
 }
 
-func (l *listener) ping() {
+// use sets the connection, which has subscribed to the first channel, and subscribes to the others.
+func (l *listener) use(conn *pubSub, first string) {
 	l.n.listening.Lock()
 	defer l.n.listening.Unlock()
-	l.send("ping")
+	l.conn = conn
+	for channel := range l.subscribers {
+		if channel != first {
+			conn.subscribe(channel) // one by one, because the ACL may forbid some
+		}
+	}
+	if len(l.subscribers[first]) == 0 { // its last subscriber left during the login
+		conn.unsubscribe(first)
+	}
 }
 
-// receive reads the next message. A timeout means that none has begun to arrive.
-func (l *listener) receive(conn *connection, wait time.Duration) (any, error) {
-	_ = conn.stream.SetReadDeadline(time.Now().Add(wait))
-	if _, err := conn.replies.Peek(1); err != nil {
-		return nil, err
-	}
-	_ = conn.stream.SetReadDeadline(time.Now().Add(l.n.cfg.DialTimeout))
-	v, err := readReply(conn.replies)
-	if timedOut(err) {
-		return nil, errHalfMessage
-	}
-	return v, err
+func (l *listener) disconnected() {
+	l.n.listening.Lock()
+	defer l.n.listening.Unlock()
+	l.conn = nil
 }
 
 // serve delivers notices until the connection breaks.
-func (l *listener) serve(ctx context.Context, conn *connection) (answered bool, err error) {
+func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err error) {
 	timeout := l.n.cfg.DialTimeout
 	wait, awaitingReply := timeout, true
 	var retryAt time.Time // when to retry forbidden subscriptions
@@ -232,7 +278,7 @@ func (l *listener) serve(ctx context.Context, conn *connection) (answered bool, 
 		if !retryAt.IsZero() && time.Now().After(retryAt) {
 			return answered, errRetryForbidden
 		}
-		msg, err := l.receive(conn, wait)
+		msg, err := conn.receive(wait, timeout)
 		switch {
 		case err == nil:
 			l.handle(msg)
@@ -249,20 +295,20 @@ func (l *listener) serve(ctx context.Context, conn *connection) (answered bool, 
 		case awaitingReply:
 			return answered, errNoPong
 		default:
-			l.ping()
+			conn.ping()
 			wait, awaitingReply = timeout, true
 		}
 	}
 }
 
 func (l *listener) handle(msg any) {
-	list, _ := msg.([]any)
-	d := decoder{list: list}
-	switch d.text(0) {
-	case "subscribe":
-		l.notify(d.text(1), redlock.Notice{Subscribed: true})
-	case "message":
-		l.notify(d.text(1), readMessage(d.text(2)))
+	switch m := msg.(type) {
+	case *redis.Subscription:
+		if m.Kind == "subscribe" {
+			l.notify(m.Channel, redlock.Notice{Subscribed: true})
+		}
+	case *redis.Message:
+		l.notify(m.Channel, readMessage(m.Payload))
 	}
 }
 

@@ -3,6 +3,7 @@ package redisnode_test
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/podlease/podlease/internal/testkit/link"
 	"github.com/podlease/podlease/internal/testkit/redistest"
@@ -89,6 +90,25 @@ var _ = Describe("a subscription", func() {
 			Eventually(notices).Should(Receive(Equal(want)), text)
 		}
 	})
+
+	It("replaces its connection instead of reading a huge message", func() {
+		notices := subscribe(node)
+		Eventually(notices).Should(Receive(Equal(redlock.Notice{Subscribed: true})))
+		Expect(server.Client().Publish(ctx, keys.Channel, strings.Repeat("x", 2<<20)).Err()).To(Succeed())
+		var next redlock.Notice
+		Eventually(notices).Should(Receive(&next))
+		Expect(next.Subscribed).To(BeTrue(), "the notice has a message of %d bytes", len(next.Message))
+	})
+
+	DescribeTable("replaces its connection after a broken message", func(message string) {
+		fake := answering("subscribe", func() string { return message })
+		subscribe(open(redisnode.Config{Address: fake.addr(), DialTimeout: time.Second}))
+		Eventually(func() int { return len(fake.commands("subscribe")) }).Should(BeNumerically(">", 1))
+	},
+		Entry("without fields", "*0\r\n"),
+		Entry("with a field of another type", "*3\r\n+message\r\n:1\r\n:2\r\n"),
+		Entry("without an end", "*3\r\n+message\r\n"),
+	)
 
 	It("waits for a server that is down", func() {
 		server.Kill()

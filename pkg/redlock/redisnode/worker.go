@@ -255,7 +255,7 @@ func (w *worker) recheckEligibility() {
 	}
 	w.n.mu.Lock()
 	for _, section := range sections {
-		w.n.queue = append(w.n.queue, message{command: info(section), onReply: collect})
+		w.n.queue = append(w.n.queue, message{command: []string{"info", section}, onReply: collect})
 	}
 	w.n.mu.Unlock()
 	w.recheck.Reset(jitter(w.n.cfg.Recheck))
