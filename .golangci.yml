@@ -184,6 +184,7 @@ linters:
             - github.com/podlease/podlease/internal/lease/timing$
             - github.com/podlease/podlease/pkg/redlock$
             - github.com/podlease/podlease/pkg/redlock/redisnode$
+            - github.com/redis/go-redis/v9$
         candidate:
           list-mode: strict
           files: ["**/internal/candidate/*.go", "!$test"]

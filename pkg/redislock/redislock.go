@@ -1,5 +1,6 @@
 // Package redislock opens a [redlock.Locker] on Redis servers, with the defaults of the sidecar.
 // Start here: [Open] returns the Locker, and [redlock.Locker.Do] runs a function under a lock.
+// If you have go-redis clients, pass them to [OpenClients].
 // Package [github.com/podlease/podlease/pkg/election] elects a leader with the same Locker.
 package redislock
 
@@ -9,6 +10,8 @@ import (
 	"math"
 	"os"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/lease/timing"
@@ -34,6 +37,22 @@ func Open(addresses []string, opt redlock.Options) (*redlock.Locker, error) {
 	configs := make([]redisnode.Config, len(addresses))
 	for i, address := range addresses {
 		configs[i].Address = address
+	}
+	return OpenNodes(configs, opt)
+}
+
+// OpenClients is [Open] for your go-redis clients: one of redis.NewClient for each independent
+// server. It refuses a cluster, ring or Sentinel client.
+//
+// The Locker makes its own connections with each client's address, dialer, TLS, database and
+// credentials. Retries, hooks, OnConnect, the pool, and the timeouts of reads and writes do not
+// apply. The Locker neither changes nor closes the clients.
+func OpenClients[C redis.UniversalClient](clients []C, opt redlock.Options) (*redlock.Locker, error) {
+	configs := make([]redisnode.Config, len(clients))
+	for i, client := range clients {
+		if configs[i].Client = client; configs[i].Client == nil {
+			return nil, fmt.Errorf("redislock: clients[%d] is nil: use a client of redis.NewClient", i)
+		}
 	}
 	return OpenNodes(configs, opt)
 }

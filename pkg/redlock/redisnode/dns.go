@@ -35,9 +35,10 @@ func (n *Node) dialServer(ctx context.Context) (conn net.Conn, unresolved, err e
 }
 
 // remember notes which server this session has. Without a run_id, a later connection could not tell
-// it from another one.
+// it from another one. The dialer of Config.Client gets only its own address, because the peer of its
+// connection may be a proxy.
 func (n *Node) remember(s *session) {
-	if s.serverID != "" {
+	if s.serverID != "" && n.cfg.Client == nil {
 		n.known.Store(&knownServer{s.raw.RemoteAddr().String(), s.serverID})
 	}
 }

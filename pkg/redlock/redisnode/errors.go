@@ -113,6 +113,9 @@ func (n *Node) classify(err error) (redlock.ErrorKind, string) {
 	if _, ok := errors.AsType[*databaseError](err); ok {
 		return redlock.KindUnfit, ""
 	}
+	if _, ok := errors.AsType[*credentialsError](err); ok && n.cfg.Client != nil {
+		return redlock.KindAuth, "check the client's credentials provider"
+	}
 	if login, ok := errors.AsType[*loginError](err); ok {
 		return login.classify()
 	}

@@ -100,6 +100,9 @@ func (n *Node) write(s *session, m message) bool {
 
 // writeBuffer sends the encoded messages.
 func (s *session) writeBuffer() {
+	if s.writeTimeout > 0 {
+		_ = s.stream.SetWriteDeadline(time.Now().Add(s.writeTimeout))
+	}
 	if _, err := s.stream.Write(s.buffer); err != nil {
 		s.fail(err) // the server may have received a part, so the messages count as sent
 	}

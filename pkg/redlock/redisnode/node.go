@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -73,6 +74,12 @@ type Config struct {
 	Dial func(ctx context.Context, network, endpoint string) (net.Conn, error)
 	// Log receives changes of the node's state. The zero value discards them.
 	Log logr.Logger
+	// Client replaces Address, Username, Credentials, TLS and Dial, which must be empty then. It
+	// must come from redis.NewClient. The node makes its own connections with the client's
+	// address, dialer, TLS, database and credentials. The client also has the defaults of
+	// DialTimeout and ClientName. Nothing else of it applies, such as retries, hooks or
+	// OnConnect. The node neither changes nor closes the client.
+	Client redis.UniversalClient
 }
 
 // Node is one Redis server. It implements [redlock.Node].
@@ -125,7 +132,7 @@ type call struct {
 // New checks the configuration and starts to connect. It does not wait for the server. Close
 // stops the node.
 func New(cfg Config) (*Node, error) {
-	addr, err := ParseAddress(cfg.Address)
+	addr, err := cfg.address()
 	if err != nil {
 		return nil, err
 	}
@@ -142,6 +149,13 @@ func New(cfg Config) (*Node, error) {
 	w.connect() // before New returns, so that Connecting reports it
 	go w.run()
 	return n, nil
+}
+
+func (c *Config) address() (Address, error) {
+	if c.Client != nil {
+		return c.useClient()
+	}
+	return ParseAddress(c.Address)
 }
 
 func (c *Config) complete(addr Address) error {

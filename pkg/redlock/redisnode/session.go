@@ -19,7 +19,11 @@ func (n *Node) dial(ctx context.Context) (*connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tcp, ok := conn.(*net.TCPConn); ok {
+	raw := conn
+	if secured, ok := conn.(*tls.Conn); ok { // from the dialer of Config.Client
+		raw = secured.NetConn()
+	}
+	if tcp, ok := raw.(*net.TCPConn); ok {
 		_ = tcp.SetNoDelay(true)
 	}
 	stream, err := n.secure(ctx, conn)
@@ -27,11 +31,11 @@ func (n *Node) dial(ctx context.Context) (*connection, error) {
 		_ = conn.Close()
 		return nil, err
 	}
-	return &connection{raw: conn, stream: stream, unresolved: unresolved}, nil
+	return &connection{raw: raw, stream: stream, unresolved: unresolved}, nil
 }
 
 func (n *Node) secure(ctx context.Context, raw net.Conn) (net.Conn, error) {
-	if !n.addr.TLS {
+	if !n.addr.TLS || n.cfg.Client != nil { // a client's dialer does the handshake
 		return raw, nil
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
@@ -88,6 +92,7 @@ type session struct {
 	eligibility  eligibility
 
 	rawConn       syscall.RawConn // nil if the connection has none
+	writeTimeout  time.Duration   // 0 for a socket, where no write waits: see maxInFlight
 	connectedAt   time.Time
 	stopAutoClose func() bool   // cancels the closing of the connection with the node
 	readerDone    chan struct{} // closed when the reader has ended
@@ -131,7 +136,9 @@ func (n *Node) newSession() (*session, error) {
 		s.close()
 		return nil, err
 	}
-	s.rawConn = rawConn(l.raw)
+	if s.rawConn = rawConn(l.raw); s.rawConn == nil {
+		s.writeTimeout = n.cfg.NodeTimeout
+	}
 	s.connectedAt = time.Now()
 	s.lastSent = s.connectedAt
 	return s, nil
