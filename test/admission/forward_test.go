@@ -26,7 +26,7 @@ var _ = Describe("The forwarder", func() {
 	It("passes restricted Pod Security without a warning", func(ctx SpecContext) {
 		ns := namespace(ctx, "pod-security.kubernetes.io/enforce", "restricted")
 		c, w := withWarnings()
-		for _, loss := range []string{"none", "restart", "exit", "exec"} {
+		for _, loss := range lossActions() {
 			p := server("on-loss", loss)
 			p.Spec.Containers[0].Resources = guaranteed
 			stored, err := c.CoreV1().Pods(ns).Create(ctx, p, metav1.CreateOptions{})

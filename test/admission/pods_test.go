@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/testkit/kubetest"
@@ -27,6 +28,17 @@ func pod(pairs ...string) *corev1.Pod {
 		p.Annotations["podlease.io/"+pairs[i]] = pairs[i+1]
 	}
 	return p
+}
+
+// lossActions returns the values of on-loss that the API server's version allows.
+func lossActions() []string {
+	GinkgoHelper()
+	info, err := admin.Discovery().ServerVersion()
+	Expect(err).NotTo(HaveOccurred())
+	if version.MustParseGeneric(info.GitVersion).LessThan(version.MajorMinor(1, 36)) {
+		return []string{"none", "exit", "exec"}
+	}
+	return []string{"none", "restart", "exit", "exec"}
 }
 
 // plainPod returns a Pod without podlease's keys that passes the Pod security standard restricted.
@@ -137,7 +149,7 @@ var _ = Describe("A Pod that asks for the sidecar", func() {
 
 	It("is not changed by a second admission", func(ctx SpecContext) {
 		ns := namespace(ctx)
-		for _, loss := range []string{"none", "restart", "exit", "exec"} {
+		for _, loss := range lossActions() {
 			for _, readiness := range []string{"participating", "active", "gate", "none"} {
 				first := admitted(ctx, ns, pod("on-loss", loss, "readiness", readiness))
 				again := first.DeepCopy()

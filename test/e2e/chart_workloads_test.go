@@ -11,6 +11,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/testkit/netns"
@@ -195,6 +196,9 @@ func specsOfExec(ns string) {
 // the time of that. All containers of the holder's Pod must restart.
 func expectRestart(ctx context.Context, ns string, lose func(w workload, holder recorder.Run) time.Duration) {
 	GinkgoHelper()
+	if version.MustParseGeneric(serverVersion()).LessThan(version.MajorMinor(1, 36)) {
+		Skip("on-loss: restart needs Kubernetes 1.36: set KUBE_VERSION=newest")
+	}
 	w := workload{ns, "restarted"}
 	w.deploy(ctx, 2, "inject", "true", "on-loss", "restart")
 	v, from := w.watchRunning(ctx, 2)
