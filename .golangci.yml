@@ -530,6 +530,7 @@ linters:
           allow:
             - $gostd
             - github.com/podlease/podlease/internal/base/signals$
+            - github.com/podlease/podlease/internal/cli/manifest$
             - github.com/podlease/podlease/internal/controller/injection$
             - github.com/podlease/podlease/internal/controller/podplan$
             - github.com/podlease/podlease/internal/controller/review$
@@ -546,7 +547,12 @@ linters:
         manifest:
           list-mode: strict
           files: ["**/internal/cli/manifest/*.go", "!$test"]
-          allow: [$gostd, github.com/podlease/podlease/internal/base/plaintext$, k8s.io/api, sigs.k8s.io/yaml]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/base/plaintext$
+            - go.yaml.in/yaml/v3
+            - k8s.io/api
+            - sigs.k8s.io/yaml
         installation:
           list-mode: strict
           files: ["**/internal/cli/installation/*.go", "!$test"]

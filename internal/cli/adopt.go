@@ -35,6 +35,7 @@ type adoptOptions struct {
 	clusterOptions
 	wish                 adopt.Wish
 	filenames            []string
+	recursive            bool
 	output, mode, method string
 }
 
@@ -47,7 +48,7 @@ func (t *tool) adoptCommand() *cobra.Command {
 			[2]string{"adopt deployment/orders", "a workload of the current namespace"},
 			[2]string{"adopt deployment/shop --mode ask", "say what you want"},
 			[2]string{"adopt -f orders.yaml", "without a cluster"},
-			[2]string{"adopt -f - deployment/operator", "one of the workloads that helm template prints"},
+			[2]string{"adopt -f - deployment/operator", "from helm template --namespace NAME"},
 		),
 	}, func(flags *settings.Flags) action {
 		opt.addFlags(flags)
@@ -66,7 +67,10 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 	})
 	f.Texts(&o.filenames, settings.Flag{
 		Name: "filename", Short: "f", Usage: "read this manifest instead of a cluster; you can repeat the flag",
-		Allowed: `a file with YAML documents or JSON, or "-" for standard input`,
+		Allowed: `a file with YAML documents or JSON, a directory, or "-" for standard input`,
+	})
+	f.Bool(&o.recursive, false, settings.Flag{
+		Name: "recursive", Short: "R", Usage: "also read the subdirectories of a directory in --filename",
 	})
 	f.String(&o.Namespace, "", settings.Flag{
 		Name: "namespace", Short: "n", Usage: "the namespace of the workload", Allowed: "the name of a namespace",

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -109,24 +111,64 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 			f.Unread = append(f.Unread, err)
 		}
 	}
+	if d, ok := f.Workload.(*appsv1.Deployment); ok {
+		rollouts, err := readRollouts(ctx, k, d)
+		if f.Beside = append(f.Beside, rollouts...); err != nil {
+			f.Unread = append(f.Unread, err)
+		}
+	}
 	f.Minor = k.Minor(ctx)
 	return f, nil
 }
 
-func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f adopt.Facts, err error) {
-	reject := func(filename string, err error) error {
-		return &settings.Error{Flag: "filename", Text: fmt.Sprintf("--filename %q: %v", filename, err)}
+// readRollouts finds the Argo Rollouts, which can run the Pods of a Deployment. Most clusters lack
+// that kind, and then refuse most users too. So a refusal matters only if the Deployment has no Pods.
+func readRollouts(ctx context.Context, k *cluster.Cluster, d *appsv1.Deployment) ([]metav1.Object, error) {
+	rollouts := schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "rollouts"}
+	list, err := k.CustomObjects(ctx, rollouts, d.Namespace)
+	switch {
+	case err == nil:
+		return manifest.Read(bytes.NewReader(list))
+	case apierrors.IsNotFound(err), d.Spec.Replicas == nil || *d.Spec.Replicas > 0:
+		return nil, nil
 	}
-	var objects []metav1.Object
-	for _, filename := range o.filenames {
-		read, err := until(ctx, func() ([]metav1.Object, error) { return readManifestFile(filename) })
+	return nil, fmt.Errorf("list Argo Rollouts: %w", err)
+}
+
+func rejectFile(name string, err error) error {
+	return &settings.Error{Flag: "filename", Text: fmt.Sprintf("--filename %q: %v", plaintext.HidePasswords(name), err)}
+}
+
+func (o *adoptOptions) readFiles(ctx context.Context) (objects []metav1.Object, err error) {
+	var files []string
+	for _, value := range o.filenames {
+		found, err := manifest.Files(value, o.recursive)
 		if err != nil {
-			return f, reject(filename, err)
+			return nil, rejectFile(value, err)
+		}
+		files = append(files, found...)
+	}
+	for _, file := range files {
+		read, err := until(ctx, func() ([]metav1.Object, error) { return readManifestFile(file) })
+		if err != nil {
+			return nil, rejectFile(file, err)
 		}
 		objects = append(objects, read...)
 	}
+	return objects, nil
+}
+
+func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f adopt.Facts, err error) {
+	objects, err := o.readFiles(ctx)
+	if err != nil {
+		return f, err
+	}
+	f.Skipped = skipped(objects, name)
 	if f.Workload, err = pickWorkload(objects, name, o.Namespace); err != nil {
-		return f, reject(strings.Join(o.filenames, ", "), err)
+		if len(f.Skipped) > 0 {
+			err = fmt.Errorf("%w; adopt skips %s", err, strings.Join(f.Skipped, ", "))
+		}
+		return f, rejectFile(strings.Join(o.filenames, ", "), err)
 	}
 	namespace := cmp.Or(f.Workload.GetNamespace(), o.Namespace)
 	for _, object := range objects { // a chart often leaves the namespace to Helm
@@ -139,7 +181,7 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 }
 
 func readManifestFile(name string) ([]metav1.Object, error) {
-	if name == "-" {
+	if name == manifest.Stdin {
 		return manifest.Read(os.Stdin)
 	}
 	file, err := os.Open(name) //nolint:gosec // the user names the file
@@ -150,26 +192,52 @@ func readManifestFile(name string) ([]metav1.Object, error) {
 	return manifest.Read(file)
 }
 
-// pickWorkload finds the named workload, or the only one. A hook of Helm counts only by its name.
+// skips reports whether the object is a hook of Helm, which counts only by its name.
+func (n workloadName) skips(object metav1.Object) bool {
+	return n.name == "" && object.GetAnnotations()["helm.sh/hook"] != ""
+}
+
+// skipped describes the workloads that pickWorkload does not consider.
+func skipped(objects []metav1.Object, name workloadName) (texts []string) {
+	for _, object := range objects {
+		if other, ok := object.(*manifest.Foreign); ok {
+			texts = append(texts, other.Describe())
+		}
+		if w, ok := review.AsWorkload(object); ok && name.skips(object) {
+			texts = append(texts, fmt.Sprintf("%s %s (a hook of Helm)", w.Kind, w.Name))
+		}
+	}
+	return texts
+}
+
+// pickWorkload finds the named workload, or the only one.
 func pickWorkload(objects []metav1.Object, name workloadName, namespace string) (metav1.Object, error) {
 	var found []metav1.Object
 	var names []string
+	var elsewhere error
 	for _, object := range objects {
 		w, ok := review.AsWorkload(object)
-		if !ok || name.name == "" && object.GetAnnotations()["helm.sh/hook"] != "" {
+		if !ok || name.skips(object) {
 			continue
 		}
 		names = append(names, strings.ToLower(w.Kind)+"/"+w.Name)
 		if w.Namespace != "" {
 			names[len(names)-1] += " -n " + w.Namespace
 		}
-		if name.matches(w) && (namespace == "" || w.Namespace == "" || w.Namespace == namespace) {
+		switch {
+		case !name.matches(w):
+		case namespace == "" || w.Namespace == "" || w.Namespace == namespace:
 			found = append(found, object)
+		default:
+			elsewhere = fmt.Errorf("%s %s has the namespace %q, but --namespace is %q: want the same in both; "+
+				"helm template needs --namespace too", w.Kind, w.Name, w.Namespace, namespace)
 		}
 	}
 	switch {
 	case len(found) == 1:
 		return found[0], nil
+	case len(found) == 0 && elsewhere != nil:
+		return nil, elsewhere
 	case len(names) == 0:
 		return nil, errors.New("it has no workload: want a Deployment, StatefulSet, DaemonSet, CronJob or Job")
 	}

@@ -220,7 +220,11 @@ func TestAdoptExplainsAWrongManifest(t *testing.T) {
 			"2 workloads match: name one of deployment/operator -n shop, daemonset/agent",
 		},
 		"another name":      {operator, "sts/operator", "0 workloads match"},
-		"another namespace": {operator, "-n=web", "0 workloads match"},
+		"another namespace": {operator, "-n=web", `has the namespace "shop", but --namespace is "web"`},
+		"another kind": {
+			"{apiVersion: argoproj.io/v1alpha1, kind: Rollout, metadata: {name: a}, spec: {workloadRef: {name: b}}}",
+			"-o=table", `adopt skips Rollout a (apiVersion "argoproj.io/v1alpha1")`,
+		},
 	} {
 		code, stdout, stderr := podlease(t, nil, "adopt", "-f", writeFile(t, "m.yaml", tc.text), tc.arg)
 		if code != 2 || stdout != "" || strings.Count(stderr, "\n") != 1 || !strings.Contains(stderr, tc.want) {
@@ -236,5 +240,13 @@ func TestAdoptReadsEachFile(t *testing.T) {
 		"-f", writeFile(t, "service.yaml", text[:workload]), "-f", writeFile(t, "workload.yaml", text[workload:]))
 	if code != 0 || !strings.Contains(stdout, ": mode server") {
 		t.Errorf("exit code %d, %s%s: want the mode server, because of the Service", code, stdout, stderr)
+	}
+}
+
+func TestAdoptReadsADirectoryAndNamesWhatItSkips(t *testing.T) {
+	dir := filepath.Dir(writeFile(t, "chart.yaml", fmt.Sprintf(chart, "127.0.0.1:1/operator")))
+	code, stdout, stderr := podlease(t, nil, "adopt", "--command=/manager", "-R", "-f", filepath.Dir(dir))
+	if code != 0 || !strings.Contains(stdout, "adopt skips Job migrate (a hook of Helm)") {
+		t.Errorf("exit code %d, %s%s: want a plan that names the hook", code, stdout, stderr)
 	}
 }

@@ -25,6 +25,8 @@ type Facts struct {
 	Beside []metav1.Object
 	// Unread says which kinds are missing from Beside, and why.
 	Unread []error
+	// Skipped describes the workloads of the files that adopt has not considered.
+	Skipped []string
 	// Minor is the minor version of Kubernetes, or 0.
 	Minor int
 	// KubectlFlags select the cluster and the namespace in each command.
@@ -85,6 +87,7 @@ type planner struct {
 // Decide makes the plan for a workload.
 func Decide(facts Facts, wish Wish) Plan {
 	p := begin(facts, wish)
+	p.warnAboutInput()
 	if p.appUnknown {
 		p.Why, p.Patch = "adopt does not know the app's container", Tree{}
 		return p.Plan

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/podlease/podlease/internal/cli/manifest"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -258,6 +260,12 @@ func (p *planner) checkOtherPods(l link) {
 func (p *planner) sharers(s *corev1.Service) (others []review.Workload) {
 	for _, o := range p.Beside {
 		other, ok := review.AsWorkload(o)
+		if f, isForeign := o.(*manifest.Foreign); isForeign {
+			other, ok = review.AsWorkload(&appsv1.Deployment{
+				ObjectMeta: f.ObjectMeta, Spec: appsv1.DeploymentSpec{Template: f.Spec.Template},
+			})
+			other.Kind = f.Kind
+		}
 		if ok && !shapeOf(o).batch() && (other.Kind != p.Kind || other.Name != p.Name) &&
 			len(other.Services(review.Cluster{Services: []*corev1.Service{s}})) > 0 {
 			others = append(others, other)

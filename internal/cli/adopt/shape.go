@@ -4,6 +4,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/cli/manifest"
 )
 
 // shape is how a workload replaces its Pods today. One of its pointers is set.
@@ -118,5 +120,11 @@ func (p *planner) checkShape() {
 	if owner := metav1.GetControllerOf(p.Workload); owner != nil {
 		p.block("%s %s controls this %s, and would undo the steps: set the annotations there",
 			owner.Kind, owner.Name, p.Kind)
+	}
+	for _, other := range all[*manifest.Foreign](p.Beside) {
+		if ref := other.Spec.WorkloadRef; ref.Kind == p.Kind && ref.Name == p.Name {
+			p.block("%s %s runs the Pods of this %s, and adopt has no steps for that kind: "+
+				"add the annotations by hand, in the order of docs/recipes.md", other.Kind, other.Name, p.Kind)
+		}
 	}
 }

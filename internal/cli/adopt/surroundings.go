@@ -16,6 +16,16 @@ import (
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
+// warnAboutInput finds signs that the user has meant another workload.
+func (p *planner) warnAboutInput() {
+	if len(p.Skipped) > 0 {
+		p.warn("adopt skips %s", strings.Join(p.Skipped, ", "))
+	}
+	if p.Namespace == metav1.NamespaceDefault && managerOf(p.Workload) == "Helm" && p.Workload.GetUID() == "" {
+		p.warn("the manifest has the namespace default: if the release is in another one, give helm template --namespace")
+	}
+}
+
 // warnAboutSurroundings finds what the webhook cannot know: other objects, and the workload's past.
 func (p *planner) warnAboutSurroundings() {
 	for _, err := range p.Unread {

@@ -37,3 +37,11 @@ func (c *Cluster) Objects(
 	}
 	return objects, err
 }
+
+// CustomObjects returns the list of a kind that the tool has no type for, as JSON.
+func (c *Cluster) CustomObjects(
+	ctx context.Context, kind schema.GroupVersionResource, namespace string,
+) ([]byte, error) {
+	return c.clients[Pods.GroupVersion()].Get().AbsPath("/apis", kind.Group, kind.Version).
+		Namespace(namespace).Resource(kind.Resource).SetHeader("Accept", "application/json").DoRaw(ctx)
+}

@@ -4,6 +4,7 @@ package manifest
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,18 +20,28 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
-	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
 )
 
-// maxSize is in bytes. Charts with many CRDs have some MB.
-const maxSize = 64 << 20
+// Limits of a manifest. Charts with many CRDs have some MB, and some dozen levels.
+const (
+	maxSize   = 64 << 20 // bytes
+	maxCopied = 16 << 20 // bytes that all aliases add
+	maxDepth  = 200      // levels of YAML
+	maxLists  = 10       // in one another; each one reads its items again
+)
+
+// reader reads one manifest.
+type reader struct {
+	objects []metav1.Object
+	copied  int
+}
 
 // Read returns the workloads, Services, claims, autoscalers and NetworkPolicies of all documents.
-// It skips other kinds.
-func Read(r io.Reader) (objects []metav1.Object, err error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxSize+1))
+// A workload of another kind is a [Foreign]. Read skips all other objects.
+func Read(from io.Reader) ([]metav1.Object, error) {
+	text, err := io.ReadAll(io.LimitReader(from, maxSize+1))
 	if err != nil {
 		return nil, err
 	}
@@ -38,72 +49,82 @@ func Read(r io.Reader) (objects []metav1.Object, err error) {
 		return nil, fmt.Errorf("it is too large: want at most %d MiB", maxSize>>20)
 	}
 	documents := utilyaml.NewYAMLReader(bufio.NewReader(strings.NewReader(plaintext.Clean(string(text)) + "\n")))
+	var r reader
 	for n := 1; ; n++ {
-		found, err := next(documents)
+		document, err := documents.Read()
 		if errors.Is(err, io.EOF) {
-			return objects, nil
+			return r.objects, nil
+		}
+		if err == nil {
+			err = r.read(document)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("document %d: %w", n, err)
 		}
-		objects = append(objects, found...)
 	}
 }
 
-func next(documents *utilyaml.YAMLReader) ([]metav1.Object, error) {
-	document, err := documents.Read()
+func (r *reader) read(document []byte) error {
+	values, err := r.values(document)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if document, err = yaml.YAMLToJSON(document); err != nil {
-		return nil, err
+	for _, value := range values {
+		if err := r.decode(value, metav1.TypeMeta{}, 0); err != nil {
+			return err
+		}
 	}
-	return decode(document)
+	return nil
 }
 
-func decode(document []byte) ([]metav1.Object, error) {
-	var kind metav1.TypeMeta
-	if json.Unmarshal(document, &kind) != nil {
-		return nil, errors.New("it is no Kubernetes object: want a mapping with apiVersion and kind")
+// decode takes the kind of an object that names none, as in a ServiceList of the API server.
+func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
+	if json.Unmarshal(value, &kind) != nil {
+		return errors.New("it is no Kubernetes object: want a mapping with apiVersion and kind")
 	}
-	if kind.Kind == "List" {
-		return decodeList(document)
+	if item, isList := strings.CutSuffix(kind.Kind, "List"); isList {
+		return r.decodeList(value, metav1.TypeMeta{APIVersion: kind.APIVersion, Kind: item}, lists+1)
 	}
 	object := newObject(kind.GroupVersionKind().GroupKind())
 	if object == nil {
-		return nil, nil
+		if other := foreign(kind, value); other != nil {
+			r.objects = append(r.objects, other)
+		}
+		return nil
 	}
-	if err := json.Unmarshal(document, object); err != nil {
-		return nil, fmt.Errorf("%s: %w", kind.Kind, err)
+	if err := json.Unmarshal(value, object); err != nil {
+		return fmt.Errorf("%s: %w", kind.Kind, err)
 	}
 	if scaled, ok := object.(*scaledObject); ok {
 		object = scaled.autoscaler()
 	}
-	if object.GetName() == "" {
-		object.SetName(strings.TrimSuffix(object.GetGenerateName(), "-"))
-	}
+	object.SetName(cmp.Or(object.GetName(), strings.TrimSuffix(object.GetGenerateName(), "-")))
 	if len(validation.IsDNS1123Subdomain(object.GetName())) > 0 {
-		return nil, fmt.Errorf("%s: metadata.name is %q: want 1 to 253 of a-z 0-9 . -", kind.Kind, object.GetName())
+		return fmt.Errorf("%s: metadata.name is %q: want 1 to 253 of a-z 0-9 . -", kind.Kind, object.GetName())
 	}
 	if namespace := object.GetNamespace(); namespace != "" && len(validation.IsDNS1123Label(namespace)) > 0 {
-		return nil, fmt.Errorf("%s: metadata.namespace is %q: want 1 to 63 of a-z 0-9 -", kind.Kind, namespace)
+		return fmt.Errorf("%s: metadata.namespace is %q: want 1 to 63 of a-z 0-9 -", kind.Kind, namespace)
 	}
-	return []metav1.Object{object}, nil
+	r.objects = append(r.objects, object)
+	return nil
 }
 
-func decodeList(document []byte) (objects []metav1.Object, err error) {
-	var list metav1.List
-	if err := json.Unmarshal(document, &list); err != nil {
-		return nil, err
+func (r *reader) decodeList(value []byte, items metav1.TypeMeta, lists int) error {
+	if lists > maxLists {
+		return fmt.Errorf("it is nested too deeply: want at most %d lists in one another", maxLists)
+	}
+	var list struct {
+		Items []json.RawMessage `json:"items"`
+	}
+	if json.Unmarshal(value, &list) != nil {
+		return fmt.Errorf("%sList: items is no list: want a list of objects", items.Kind)
 	}
 	for n, item := range list.Items {
-		found, err := decode(item.Raw)
-		if err != nil {
-			return nil, fmt.Errorf("item %d: %w", n+1, err)
+		if err := r.decode(item, items, lists); err != nil {
+			return fmt.Errorf("item %d: %w", n+1, err)
 		}
-		objects = append(objects, found...)
 	}
-	return objects, nil
+	return nil
 }
 
 func newObject(kind schema.GroupKind) metav1.Object {

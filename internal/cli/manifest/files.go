@@ -1,0 +1,64 @@
+package manifest
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Stdin is the name of the standard input.
+const Stdin = "-"
+
+// Files returns the files that kubectl reads for a value of --filename: a file, a directory, a
+// pattern, or a list of them with commas.
+func Files(value string, recursive bool) (files []string, err error) {
+	names := []string{value}
+	if _, err := os.Stat(value); err != nil {
+		names = strings.Split(value, ",")
+	}
+	for _, name := range names {
+		paths := []string{name}
+		if _, err := os.Stat(name); err != nil {
+			if matches, _ := filepath.Glob(name); len(matches) > 0 {
+				paths = matches
+			}
+		}
+		for _, path := range paths {
+			found, err := filesAt(path, recursive)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, found...)
+		}
+	}
+	return files, nil
+}
+
+func filesAt(root string, recursive bool) (files []string, err error) {
+	if strings.Contains(root, "://") {
+		return nil, errors.New("adopt downloads no manifest: want a file, a directory, or - for standard input")
+	}
+	if info, err := os.Stat(root); root == Stdin || err != nil || !info.IsDir() {
+		return []string{root}, nil //nolint:nilerr // opening the file gives the error
+	}
+	root += string(filepath.Separator) // WalkDir then follows a link to the directory
+	err = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && path != root && !recursive:
+			return filepath.SkipDir
+		case !entry.IsDir() && slices.Contains([]string{".json", ".yaml", ".yml"}, filepath.Ext(path)):
+			files = append(files, path)
+		}
+		return nil
+	})
+	if err == nil && len(files) == 0 {
+		err = errors.New("the directory has no manifest: want files that end in .json, .yaml or .yml, " +
+			"or --recursive for its subdirectories")
+	}
+	return files, err
+}
