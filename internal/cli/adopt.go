@@ -20,8 +20,8 @@ the steps in a safe order. The command changes nothing.
 
 KIND is deployment, statefulset, daemonset, cronjob or job. The command reads the workload, its
 Services, volumes, autoscaler and NetworkPolicies from the cluster, or with --filename from a
-manifest. If the app's container has no command, it reads the entrypoint and the stop signal from
-the image's registry, with the credentials of docker login.
+manifest. It reads the app's stop signal from the image's registry, with the credentials of docker
+login, and also the entrypoint if the container has no command.
 
 Exit codes:
   0  success
@@ -84,6 +84,11 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 		Name: "command", Usage: "the command of a container that has none; the registry is then not asked",
 		Default: "the image's", Allowed: `a JSON array of strings, such as ["/app","--port=80"], or plain words`,
 	})
+	f.String(&o.wish.StopSignal, "", settings.Flag{
+		Name: "stop-signal", Usage: "the signal that stops the app; if its container has a command, the registry is " +
+			"then not asked",
+		Default: "the image's", Allowed: "a signal, such as TERM, QUIT or SIGINT",
+	})
 	f.Enum(&o.method, string(adopt.Auto), []string{string(adopt.Auto), string(adopt.Recreate), string(adopt.Rolling)},
 		settings.Flag{
 			Name: "first-rollout", Usage: "recreate ends all old Pods first, and rolling lets them work beside the " +
@@ -96,6 +101,9 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 func (t *tool) adopt(ctx context.Context, flags *settings.Flags, o *adoptOptions, args []string) error {
 	if key, _ := podsettings.Find(annotations.Command); o.wish.Command != "" && key.Check(o.wish.Command) != nil {
 		return flags.Reject("command", o.wish.Command, flags.Allowed("command"))
+	}
+	if key, _ := podsettings.Find(annotations.StopSignal); o.wish.StopSignal != "" && key.Check(o.wish.StopSignal) != nil {
+		return flags.Reject("stop-signal", o.wish.StopSignal, flags.Allowed("stop-signal"))
 	}
 	if o.wish.FirstRollout = adopt.Rollout(o.method); o.mode != annotations.Auto {
 		o.wish.Mode = o.mode

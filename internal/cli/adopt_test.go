@@ -93,7 +93,8 @@ func startRegistry(t *testing.T) string {
 	return server.Listener.Addr().String()
 }
 
-// push makes an image with these configurations by platform. The platform "" makes no index.
+// push makes an image with these configurations by platform. The platform "" makes no index, and
+// the index does not name a platform that ends in a question mark.
 func push(t *testing.T, image string, configs map[string]registryv1.Config) string {
 	t.Helper()
 	ref, err := name.ParseReference(image)
@@ -103,14 +104,17 @@ func push(t *testing.T, image string, configs map[string]registryv1.Config) stri
 	var pushed remote.Taggable
 	var index registryv1.ImageIndex = empty.Index
 	for platform, config := range configs {
-		system, architecture, _ := strings.Cut(platform, "/")
-		one, err := mutate.ConfigFile(empty.Image, &registryv1.ConfigFile{Architecture: architecture, Config: config})
+		system, architecture, _ := strings.Cut(strings.TrimSuffix(platform, "?"), "/")
+		file := &registryv1.ConfigFile{OS: system, Architecture: architecture, Config: config}
+		one, err := mutate.ConfigFile(empty.Image, file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{
-			Add: one, Descriptor: registryv1.Descriptor{Platform: &registryv1.Platform{OS: system, Architecture: architecture}},
-		})
+		entry := mutate.IndexAddendum{Add: one}
+		if !strings.HasSuffix(platform, "?") {
+			entry.Platform = file.Platform()
+		}
+		index = mutate.AppendManifests(index, entry)
 		if pushed = index; platform == "" {
 			pushed = one
 		}
@@ -149,6 +153,7 @@ func TestAdoptReadsTheCommandFromTheRegistry(t *testing.T) {
 			platforms{"linux/arm64": manager, "linux/s390x": other, "windows/amd64": other, "unknown/unknown": {}},
 			"secret", found, 0,
 		},
+		"an index without platforms": {platforms{"linux/amd64?": manager, "windows/arm64?": other}, "secret", found, 0},
 		"the platforms differ": {
 			platforms{"linux/amd64": manager, "linux/arm64": other}, "secret", "on arm64 than on amd64", 1,
 		},

@@ -21,6 +21,7 @@ var wrongCommandLines = map[string]struct {
 	"adopt, no cluster": {args: []string{"adopt", "deploy", "orders"}, want: []string{"--kubeconfig", "--filename"}},
 	"adopt, mode":       {args: []string{"adopt", "--mode=one"}, want: []string{"--mode", `"one"`, "worker, server"}},
 	"adopt, command":    {args: []string{"adopt", "--command=a && b"}, want: []string{"--command", `"a && b"`, "JSON"}},
+	"adopt, signal":     {args: []string{"adopt", "--stop-signal=KILL"}, want: []string{"--stop-signal", "KILL", "QUIT"}},
 	"adopt, no file":    {args: []string{"adopt", "-f", "/there/is/none"}, want: []string{"--filename", "/there/is/none"}},
 	"command and flag":  {args: []string{"statsu", "--redis=a:1"}, want: []string{`"statsu"`, "did you mean status?"}},
 	"no such command":   {args: []string{"frobnicate"}, want: []string{`"frobnicate"`, "podlease --help"}},

@@ -39,7 +39,7 @@ func (a *app) adopt(name string) {
 			Commands []string `json:"commands"`
 		} `json:"steps"`
 	}
-	out := a.run(podleaseTool, "adopt", "deployment/"+name, "--output=json")
+	out := a.run(podleaseTool, "adopt", "deployment/"+name, "--output=json", "--stop-signal=TERM") // asks no registry
 	a.Expect(json.Unmarshal([]byte(out), &advice)).To(Succeed(), out)
 	for _, step := range advice.Steps {
 		for _, commands := range step.Commands {

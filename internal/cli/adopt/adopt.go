@@ -40,9 +40,9 @@ type Facts struct {
 // Wish has the user's own choices. Decide chooses what is empty.
 type Wish struct {
 	Mode, Container string
-	// Command is a value of podlease.io/command.
-	Command      string
-	FirstRollout Rollout
+	// Command and StopSignal are values of the annotations with these names.
+	Command, StopSignal string
+	FirstRollout        Rollout
 }
 
 // Plan is the result of podlease adopt.

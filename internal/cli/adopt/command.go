@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // ImageConfig says how an image starts and stops its program on one architecture.
@@ -25,7 +27,7 @@ type ImageConfig struct {
 // returns the architectures on which the Pods can run with podlease.
 func ImageToRead(facts Facts, wish Wish) (image string, architectures []string) {
 	p := begin(facts, wish)
-	if p.appUnknown || !p.lacksCommand() || wish.Command != "" {
+	if p.appUnknown || !p.lacksCommand() && !p.lacksStopSignal() || wish.Command != "" {
 		return "", nil
 	}
 	if only := p.today.Pod.Spec.NodeSelector[corev1.LabelArchStable]; only != "" {
@@ -39,9 +41,22 @@ func (p *planner) lacksCommand() bool {
 		p.today.Template.Annotations[annotations.Command] == "" && p.Annotations[annotations.Command] == ""
 }
 
+// lacksStopSignal ignores the container's command, because the runtime sends the image's stop signal
+// to any command.
+func (p *planner) lacksStopSignal() bool {
+	app := p.today.App
+	return p.stopsStandbys() && app != nil && (app.Lifecycle == nil || app.Lifecycle.StopSignal == nil) &&
+		p.today.Template.Annotations[annotations.StopSignal]+p.wish.StopSignal == "" &&
+		(!p.usesPodlease() || p.lacksCommand())
+}
+
 func (p *planner) chooseCommand() {
+	if !p.stopsStandbys() || p.today.App == nil {
+		return
+	}
+	lacksStopSignal := p.lacksStopSignal()
 	switch {
-	case p.wish.Command != "" && p.stopsStandbys():
+	case p.wish.Command != "":
 		p.set(annotations.Command, p.wish.Command)
 	case !p.lacksCommand():
 	case len(p.Image) == 0:
@@ -49,6 +64,28 @@ func (p *planner) chooseCommand() {
 	default:
 		p.useImage(p.Image[0])
 	}
+	switch {
+	case p.lacksCommand(): // askForCommand has also asked for the signal
+		return
+	case p.wish.StopSignal != "":
+		p.useStopSignal(p.wish.StopSignal)
+	case lacksStopSignal:
+		p.useStopSignalOfImage()
+	}
+	if program := processOne(p.command()); program != "" {
+		p.block("the container starts %s, which usually must be process 1, and fails under podlease: "+
+			"give the app's own program in the container's command and args, or in --command if it has none", program)
+	}
+}
+
+// command returns all words that podlease will run.
+func (p *planner) command() []string {
+	app := p.today.App
+	if len(app.Command) > 0 {
+		return slices.Concat(app.Command, app.Args)
+	}
+	value := cmp.Or(p.Annotations[annotations.Command], p.today.Template.Annotations[annotations.Command])
+	return slices.Concat(podsettings.ParseCommand(value), app.Args)
 }
 
 func (p *planner) useImage(first ImageConfig) {
@@ -68,28 +105,38 @@ func (p *planner) useImage(first ImageConfig) {
 		command = []string{"env"}
 		p.warn("the image has no entrypoint, so the command env starts the container's args: " +
 			"if the image lacks env, move the args to the container's command")
-	case needsProcessOne(command[0]):
-		p.block("the image starts %s, which usually must be process 1, and fails under podlease: "+
-			"give the app's own program in --command", command[0])
-		return
 	}
 	p.set(annotations.Command, compactJSON(literally(command)))
 	p.warn("%s is a copy from the image %s: check it when you update the image",
 		annotations.Command, app.Image)
-	p.useStopSignal(first.StopSignal)
 }
 
-// commandOf follows the kubelet: a container's args replace the image's Cmd.
+// commandOf follows the runtime: a container's args replace the image's Cmd, and ENTRYPOINT [""]
+// means none.
 func (p *planner) commandOf(c ImageConfig) []string {
+	if slices.Equal(c.Entrypoint, []string{""}) {
+		c.Entrypoint = nil
+	}
 	if len(p.today.App.Args) > 0 {
 		return c.Entrypoint
 	}
 	return slices.Concat(c.Entrypoint, c.Cmd)
 }
 
-// needsProcessOne knows s6-overlay and systemd.
-func needsProcessOne(program string) bool {
-	return program == "/init" || strings.HasSuffix(program, "/sbin/init") || path.Base(program) == "systemd"
+// startsNext matches the words after which a program follows: those of a shell, and launchers.
+var startsNext = regexp.MustCompile(`^(--|-[a-z]*c|&&|exec|.*;|.*\.sh|(.*/)?(env|tini|dumb-init|.*entrypoint))$`)
+
+// processOne returns the program of s6-overlay or systemd, if a command starts one.
+func processOne(command []string) string {
+	words := strings.Fields(strings.ReplaceAll(strings.Join(command, " "), "\n", "; "))
+	for n, word := range words {
+		program := strings.TrimSuffix(word, ";")
+		if (n == 0 || startsNext.MatchString(words[n-1])) &&
+			(program == "/init" || strings.HasSuffix(program, "/sbin/init") || path.Base(program) == "systemd") {
+			return program
+		}
+	}
+	return ""
 }
 
 // literally escapes the words of an image. In a command, Kubernetes would replace $(NAME) and $$.
@@ -101,16 +148,27 @@ func literally(words []string) (escaped []string) {
 	return escaped
 }
 
-func (p *planner) useStopSignal(name string) {
-	lifecycle := cmp.Or(p.today.App.Lifecycle, &corev1.Lifecycle{})
-	if name == "" || lifecycle.StopSignal != nil || p.today.Template.Annotations[annotations.StopSignal] != "" {
-		return
+func (p *planner) useStopSignalOfImage() {
+	const remedy = "podlease ends each term with TERM: if the image has another StopSignal, give it in --stop-signal"
+	differs := func(c ImageConfig) bool { return c.StopSignal != p.Image[0].StopSignal }
+	switch {
+	case p.wish.Command != "":
+		p.warn("with --command, adopt reads no image, so %s", remedy)
+	case len(p.Image) == 0:
+		p.warn("adopt cannot read the image %s (%v), so %s", p.today.App.Image, p.ImageError, remedy)
+	case slices.ContainsFunc(p.Image, differs):
+		p.warn("the image's stop signal depends on the architecture, so %s", remedy)
+	case p.Image[0].StopSignal != "":
+		p.useStopSignal(p.Image[0].StopSignal)
 	}
+}
+
+func (p *planner) useStopSignal(name string) {
 	switch signal, ok := signals.Parse(name); {
 	case !ok:
 		p.warn("podlease cannot send the image's stop signal %q, and sends TERM: set %s to another one if the app "+
 			"needs it", name, annotations.StopSignal)
-	case signal != syscall.SIGTERM:
+	case signal != syscall.SIGTERM, p.today.Template.Annotations[annotations.StopSignal] != "":
 		p.set(annotations.StopSignal, name)
 	}
 }
@@ -121,7 +179,7 @@ func (p *planner) askForCommand(format string, args ...any) {
 		parts = "Entrypoint"
 	}
 	p.block("container %q has no command, and %s. Run `%s` or `%s`. Give the image's %s in "+
-		`--command='["/path","arg"]', and its StopSignal, if it has one, in the annotation %s`,
+		`--command='["/path","arg"]', and its StopSignal, if it has one, in --stop-signal`,
 		app.Name, fmt.Sprintf(format, args...), shell("crane", "config", "--", app.Image),
-		shell("docker", "image", "inspect", "--", app.Image), parts, annotations.StopSignal)
+		shell("docker", "image", "inspect", "--", app.Image), parts)
 }

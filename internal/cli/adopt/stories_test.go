@@ -15,21 +15,21 @@ import (
 	"github.com/podlease/podlease/internal/cli/manifest"
 )
 
-// factsOf reads a manifest that begins with the workload.
+// factsOf reads a manifest that begins with the workload. Its image has no settings.
 func factsOf(t *testing.T, text string) adopt.Facts {
 	t.Helper()
 	objects, err := manifest.Read(strings.NewReader(text))
 	if err != nil || len(objects) == 0 {
 		t.Fatalf("read the manifest: %v\n%s", err, text)
 	}
-	return adopt.Facts{Workload: objects[0], Beside: objects, ImageError: errors.New("no such image")}
+	return adopt.Facts{Workload: objects[0], Beside: objects, Image: []adopt.ImageConfig{{}}}
 }
 
 // TestStories runs the files in testdata; -rewrite updates them. Their commands are:
 //
 //	given   a manifest that begins with the workload
 //	image   the configurations in the registry
-//	adopt   [mode=…] [container=…] [command=…] [first-rollout=…] [only=(topic, …)]
+//	adopt   [mode=…] [container=…] [command=…] [stop-signal=…] [first-rollout=…] [only=(topic, …)]
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var facts adopt.Facts
@@ -38,7 +38,7 @@ func TestStories(t *testing.T) {
 			case "given":
 				facts = factsOf(t, d.Input)
 			case "image":
-				facts.Image = nil
+				facts.Image, facts.ImageError = nil, errors.New("no such image")
 				if err := yaml.UnmarshalStrict([]byte(d.Input), &facts.Image); err != nil {
 					t.Fatal(err)
 				}
@@ -59,6 +59,7 @@ func decide(t *testing.T, d *datadriven.TestData, facts adopt.Facts) string {
 	d.MaybeScanArgs(t, "mode", &wish.Mode)
 	d.MaybeScanArgs(t, "container", &wish.Container)
 	d.MaybeScanArgs(t, "command", &wish.Command)
+	d.MaybeScanArgs(t, "stop-signal", &wish.StopSignal)
 	d.MaybeScanArgs(t, "first-rollout", (*string)(&wish.FirstRollout))
 	d.MaybeScanArgs(t, "only", &only)
 	var out strings.Builder

@@ -58,6 +58,13 @@ func imagesOf(found *remote.Descriptor, architectures []string) (images []regist
 	if err != nil {
 		return nil, err
 	}
+	for n, d := range list.Manifests {
+		if d.Platform == nil && d.MediaType.IsImage() { // OCI makes the platform optional
+			if list.Manifests[n].Platform, err = platformOf(index, d); err != nil {
+				return nil, err
+			}
+		}
+	}
 	for _, architecture := range architectures {
 		n := slices.IndexFunc(list.Manifests, func(d registryv1.Descriptor) bool {
 			return d.Platform != nil && d.Platform.OS == "linux" && d.Platform.Architecture == architecture
@@ -77,15 +84,31 @@ func imagesOf(found *remote.Descriptor, architectures []string) (images []regist
 	return images, nil
 }
 
-func configOf(image registryv1.Image) (adopt.ImageConfig, error) {
+func platformOf(index registryv1.ImageIndex, d registryv1.Descriptor) (*registryv1.Platform, error) {
+	image, err := index.Image(d.Digest)
+	if err != nil {
+		return nil, err
+	}
+	file, err := configFile(image)
+	if err != nil {
+		return nil, err
+	}
+	return file.Platform(), nil
+}
+
+func configFile(image registryv1.Image) (*registryv1.ConfigFile, error) {
 	manifest, err := image.Manifest()
 	if err != nil {
-		return adopt.ImageConfig{}, err
+		return nil, err
 	}
 	if size := manifest.Config.Size; size < 0 || size > maxConfig {
-		return adopt.ImageConfig{}, fmt.Errorf("its configuration has %d bytes: want at most %d", size, maxConfig)
+		return nil, fmt.Errorf("its configuration has %d bytes: want at most %d", size, maxConfig)
 	}
-	file, err := image.ConfigFile()
+	return image.ConfigFile()
+}
+
+func configOf(image registryv1.Image) (adopt.ImageConfig, error) {
+	file, err := configFile(image)
 	if err != nil {
 		return adopt.ImageConfig{}, err
 	}

@@ -14,18 +14,18 @@ var errCommand = errors.New(`must be a JSON array of strings that begins with th
 	`["/bin/sh", "-c", "a && b"], or words without the special characters of a shell, such as /app --port=80`)
 
 // Command returns the command of podlease.io/command, or nil.
-func (s *Set) Command() []string { return parseCommand(s.Value(annotations.Command)) }
+func (s *Set) Command() []string { return ParseCommand(s.Value(annotations.Command)) }
 
 func checkCommand(v string) error {
-	if command := parseCommand(v); len(command) == 0 || command[0] == "" {
+	if command := ParseCommand(v); len(command) == 0 || command[0] == "" {
 		return errCommand
 	}
 	return nil
 }
 
-// parseCommand returns nil for a wrong value. It accepts plain words, because helm --set makes JSON
+// ParseCommand returns nil for a wrong value. It accepts plain words, because helm --set makes JSON
 // hard to write. No shell reads these words, so it refuses text that a shell would change.
-func parseCommand(v string) []string {
+func ParseCommand(v string) []string {
 	var list []*string
 	if json.Unmarshal([]byte(v), &list) != nil {
 		if strings.ContainsAny(strings.TrimSpace(v), "[]{}()<>|&;$`\\\"'*?~#\n\x00") {

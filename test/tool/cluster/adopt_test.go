@@ -50,7 +50,11 @@ func (a adoption) apply(ctx context.Context) {
 	}
 }
 
-func withCommand(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Command = []string{"/app"} }
+// withCommand keeps adopt from asking a registry outside the machine.
+func withCommand(d *appsv1.Deployment) {
+	app := &d.Spec.Template.Spec.Containers[0]
+	app.Image, app.Command = "127.0.0.1:1/app", []string{"/app"}
+}
 
 var _ = Describe("podlease adopt", func() {
 	get := func(ctx context.Context, ns, name string) *appsv1.Deployment {
