@@ -93,6 +93,7 @@ func (e *examination) review(w cluster.Workload, facts review.Cluster) {
 // tradeOffs are the findings that users may accept for good, so they do not change the exit code.
 var tradeOffs = []podplan.FindingKind{
 	podplan.WaitTimesOut, podplan.TrialGap, podplan.PortNotForwarded, podplan.MeshRedirect, podplan.MetricsForwarded,
+	podplan.CapabilitiesLost, podplan.ReadinessIgnored,
 }
 
 func (e *examination) addFindings(subject string, findings []podplan.Finding) {

@@ -24,6 +24,8 @@ const (
 	MeshRedirect     FindingKind = "mesh-redirect"
 	UpdateStalls     FindingKind = "update-stalls"
 	LeaseNotObeyed   FindingKind = "lease-not-obeyed"
+	CapabilitiesLost FindingKind = "capabilities-lost"
+	ReadinessIgnored FindingKind = "load-balancer-ignores-readiness"
 
 	BypassesForwarder FindingKind = "service-bypasses-forwarder"
 	ForwarderGap      FindingKind = "forwarder-gap"

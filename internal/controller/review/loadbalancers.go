@@ -9,15 +9,44 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// loadBalancers finds health checks of cloud load balancers that depend on what podlease changes in
-// a Pod. It knows a load balancer only by the annotations of its Service.
+// loadBalancers finds cloud load balancers that depend on what podlease changes in a Pod.
+// It knows a load balancer only by the annotations of its Service.
 func (w Workload) loadBalancers(c Cluster) (out []podplan.Finding) {
 	for _, s := range w.Services(c) {
-		out = slices.Concat(out, w.lostHealthPath(s), w.namedHealthPort(s))
+		out = slices.Concat(out, w.lostHealthPath(s), w.namedHealthPort(s), w.ignoredReadiness(s, c))
 	}
 	return out
+}
+
+// IgnoresReadiness reports whether the Service's load balancer also gets the standbys that a value of
+// podlease.io/readiness keeps unready. A network endpoint group of GKE has each Pod that is not being
+// deleted. With IP targets, AWS asks only whether the containers are ready.
+func IgnoresReadiness(s *corev1.Service, readiness string) bool {
+	const aws = "service.beta.kubernetes.io/aws-load-balancer-"
+	set := s.Annotations
+	var neg struct {
+		Exposed map[string]struct{} `json:"exposed_ports"`
+	}
+	gke := set["cloud.google.com/neg-status"] != "" ||
+		json.Unmarshal([]byte(set["cloud.google.com/neg"]), &neg) == nil && len(neg.Exposed) > 0
+	ipTargets := set[aws+"nlb-target-type"] == "ip" || set[aws+"type"] == "nlb-ip" ||
+		set["alb.ingress.kubernetes.io/target-type"] == "ip"
+	return gke || ipTargets && readiness == annotations.ReadinessGate
+}
+
+// ignoredReadiness accepts the forwarder, with which each standby can take clients.
+func (w Workload) ignoredReadiness(s *corev1.Service, c Cluster) []podplan.Finding {
+	if !w.gated() || w.Forwards() || s.Spec.Selector[c.roleLabel()] != "" ||
+		!IgnoresReadiness(s, w.Pod.Annotations[annotations.Readiness]) {
+		return nil
+	}
+	return podplan.Found(podplan.ReadinessIgnored,
+		fmt.Sprintf("its selector needs %s: %s", c.roleLabel(), annotations.RoleActive),
+		"with %s, the cloud load balancer of Service %s also gets the standbys, although they are not Ready",
+		w.Setting(annotations.Readiness), s.Name)
 }
 
 // lostHealthPath finds a Service whose Ingress on GKE copies the path of a readiness probe. GKE does

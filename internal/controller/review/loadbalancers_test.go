@@ -1,6 +1,7 @@
 package review_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -54,5 +56,35 @@ func TestAWSRefusesANamedHealthPortBesideANamedTarget(t *testing.T) {
 	w, _ := review.AsWorkload(forwarding())
 	if got := w.Findings(checkedAt("8080", "web")); len(got) != 2 || !strings.Contains(got[1].Remedy, "traffic-port") {
 		t.Errorf("findings %q, want the warning together with the advice to name the targetPort", got)
+	}
+}
+
+func TestLoadBalancersThatGetUnreadyStandbys(t *testing.T) {
+	const aws = "service.beta.kubernetes.io/aws-load-balancer-nlb-target-type"
+	for _, tc := range []struct {
+		key, value, readiness string
+		warns                 bool
+	}{
+		{aws, "ip", "gate", true},
+		{aws, "ip", "active", false},
+		{aws, "instance", "gate", false},
+		{"cloud.google.com/neg-status", "{}", "active", true},
+		{"cloud.google.com/neg", `{"exposed_ports":{"80":{}}}`, "gate", true},
+		{"cloud.google.com/neg", `{"ingress":true}`, "gate", false}, // GKE gives that to all Services
+	} {
+		d, c := deployment(2, 1, "readiness", tc.readiness), serviceTo("8080")
+		d.Spec.Template.Labels = map[string]string{"app": "orders"}
+		c.Services[0].Annotations = map[string]string{tc.key: tc.value}
+		w, _ := review.AsWorkload(d)
+		warns := func() bool {
+			return w.NeedsServices() &&
+				slices.ContainsFunc(w.Findings(c), func(f podplan.Finding) bool { return f.Kind == podplan.ReadinessIgnored })
+		}
+		if warns() != tc.warns {
+			t.Errorf("%+v: findings %q", tc, w.Findings(c))
+		}
+		if c.Services[0].Spec.Selector[annotations.Role] = annotations.RoleActive; warns() {
+			t.Errorf("%+v: a warning although the Service selects the role", tc)
+		}
 	}
 }
