@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,9 @@ Services, volumes, autoscaler and NetworkPolicies from the cluster, or with --fi
 manifest. It reads the app's stop signal from the image's registry, with the credentials of docker
 login, and also the entrypoint if the container has no command.
 
+podlease stops only the app's command. The steps add no replica while the Pod has another part that
+is not known to be harmless, such as an init container, unless you name that part in --accept.
+
 Exit codes:
   0  success
   1  you must solve a problem first, so there are no steps; or another error
@@ -34,7 +38,7 @@ const registryTimeout = 20 * time.Second
 type adoptOptions struct {
 	clusterOptions
 	wish                 adopt.Wish
-	filenames            []string
+	filenames, accepted  []string
 	recursive            bool
 	output, mode, method string
 }
@@ -89,6 +93,10 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 			"then not asked",
 		Default: "the image's", Allowed: "a signal, such as TERM, QUIT or SIGINT",
 	})
+	f.Texts(&o.accepted, settings.Flag{
+		Name: "accept", Usage: "add a standby although it has this part too; you can repeat the flag",
+		Allowed: "names that adopt has printed, with commas, such as container/migrate,volume/cache",
+	})
 	f.Enum(&o.method, string(adopt.Auto), []string{string(adopt.Auto), string(adopt.Recreate), string(adopt.Rolling)},
 		settings.Flag{
 			Name: "first-rollout", Usage: "recreate ends all old Pods first, and rolling lets them work beside the " +
@@ -108,6 +116,7 @@ func (t *tool) adopt(ctx context.Context, flags *settings.Flags, o *adoptOptions
 	if o.wish.FirstRollout = adopt.Rollout(o.method); o.mode != annotations.Auto {
 		o.wish.Mode = o.mode
 	}
+	o.wish.Accept = strings.Fields(strings.ReplaceAll(strings.Join(o.accepted, " "), ",", " "))
 	facts, err := o.facts(ctx, flags, args)
 	if err != nil {
 		return err

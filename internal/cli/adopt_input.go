@@ -163,7 +163,7 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 	if err != nil {
 		return f, err
 	}
-	f.Skipped = skipped(objects, name)
+	f.FromFiles, f.Skipped = true, skipped(objects, name)
 	if f.Workload, err = pickWorkload(objects, name, o.Namespace); err != nil {
 		if len(f.Skipped) > 0 {
 			err = fmt.Errorf("%w; adopt skips %s", err, strings.Join(f.Skipped, ", "))

@@ -24,6 +24,11 @@ func (a adoption) writeTable(w io.Writer) error {
 	for _, other := range a.Alternatives {
 		fmt.Fprintf(w, "  --mode %-6s  if %s\n", other.Mode, other.If)
 	}
+	if a.Gain != "" {
+		fmt.Fprintln(w)
+		writeWrapped(w, "", "  ", "You gain "+a.GainText+".")
+	}
+	a.writeParts(w)
 	if len(a.Annotations) > 0 {
 		if err := writeYAML(w, "The annotations, as a patch:", a.Patch); err != nil {
 			return err
@@ -47,6 +52,27 @@ func (a adoption) writeTable(w io.Writer) error {
 		}
 	}
 	return nil
+}
+
+func (a adoption) writeParts(w io.Writer) {
+	var items, acceptable []string
+	open, hopeless := false, false
+	for _, part := range a.Parts {
+		item := part.Name
+		if part.Accepted {
+			item += " (accepted)"
+		}
+		items, acceptable = append(items, item+": "+part.Effect), append(acceptable, part.Name)
+		open, hopeless = open || !part.Accepted, hopeless || !part.Acceptable
+	}
+	writeList(w, "Each standby would have these parts too:", items)
+	switch {
+	case hopeless:
+		fmt.Fprintln(w, "  A standby may not start, so the steps add no replica.")
+	case open:
+		fmt.Fprintf(w, "  The steps add no replica. If all of this does no harm, run adopt again with:\n    --accept=%s\n",
+			plaintext.Escape(strings.Join(acceptable, ",")))
+	}
 }
 
 func writeYAML(w io.Writer, title string, tree adopt.Tree) error {

@@ -255,3 +255,17 @@ func TestAdoptReadsADirectoryAndNamesWhatItSkips(t *testing.T) {
 		t.Errorf("exit code %d, %s%s: want a plan that names the hook", code, stdout, stderr)
 	}
 }
+
+func TestAdoptAddsAStandbyBesideAPartOnlyWithTheFlagThatItPrints(t *testing.T) {
+	text := fmt.Sprintf(chart, "127.0.0.1:1/operator") + "      initContainers: [{name: a}, {name: b}]\n"
+	args := []string{"adopt", "--command=/manager", "-f", writeFile(t, "chart.yaml", text)}
+	const flag, standby = "--accept=container/a,container/b", `"replicas":2`
+	code, stdout, _ := podlease(t, nil, args...)
+	if code != 0 || !strings.Contains(stdout, flag) || strings.Contains(stdout, standby) {
+		t.Errorf("exit code %d, want 0, the flag %s and no standby:\n%s", code, flag, stdout)
+	}
+	code, stdout, _ = podlease(t, nil, append(args, flag)...)
+	if code != 0 || !strings.Contains(stdout, "You gain a fail-over") || !strings.Contains(stdout, standby) {
+		t.Errorf("exit code %d, want 0 and a standby:\n%s", code, stdout)
+	}
+}

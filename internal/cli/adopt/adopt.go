@@ -25,6 +25,8 @@ type Facts struct {
 	Beside []metav1.Object
 	// Unread says which kinds are missing from Beside, and why.
 	Unread []error
+	// FromFiles means that the user has chosen the objects, so some may be missing.
+	FromFiles bool
 	// Skipped describes the workloads of the files that adopt has not considered.
 	Skipped []string
 	// Minor is the minor version of Kubernetes, or 0.
@@ -42,7 +44,9 @@ type Wish struct {
 	Mode, Container string
 	// Command and StopSignal are values of the annotations with these names.
 	Command, StopSignal string
-	FirstRollout        Rollout
+	// Accept has the names of the parts that may exist in each standby.
+	Accept       []string
+	FirstRollout Rollout
 }
 
 // Plan is the result of podlease adopt.
@@ -54,6 +58,10 @@ type Plan struct {
 	Mode         string        `json:"mode"`
 	Why          string        `json:"why"`
 	Alternatives []Alternative `json:"alternatives"`
+	// Gain is empty for a Job, a CronJob, 0 replicas, and a plan that adds no mode or has blockers.
+	Gain     Gain   `json:"gain"`
+	GainText string `json:"gainText"`
+	Parts    []Part `json:"parts"`
 	// Annotations are those to add to the Pod template, and Patch is a merge patch that adds them.
 	Annotations map[string]string `json:"annotations"`
 	Patch       Tree              `json:"patch"`
@@ -75,6 +83,10 @@ type planner struct {
 	services []*corev1.Service // that select the Pods today
 	clients  []link
 	reach    reach
+	// parts are those of each standby, and open those that keep the steps from adding a replica.
+	parts, open []review.Part
+	// addsAffinity means that the steps keep all Pods on one machine, for a ReadWriteOnce claim.
+	addsAffinity bool
 	// appUnknown says that the plan has only a blocker, because all else depends on the app's container.
 	appUnknown bool
 	// pinned is the number of replicas that a step has given the autoscaler, or 0.
@@ -94,18 +106,28 @@ func Decide(facts Facts, wish Wish) Plan {
 	}
 	p.chooseCommand()
 	p.Patch = p.annotationPatch()
-	if !p.usesPodlease() {
+	if p.usesPodlease() {
+		p.completeAnnotations()
+	} else {
 		p.checkShape()
+		p.weighParts()
 		p.planSteps()
+		p.sayGain()
 		p.warnAboutSurroundings()
-	} else if len(p.Annotations) > 0 {
-		p.annotate("Add the annotations.")
 	}
 	p.askWebhook()
 	if len(p.Blockers) > 0 {
-		p.Steps = []Step{}
+		p.Steps, p.Gain, p.GainText = []Step{}, "", ""
 	}
 	return p.Plan
+}
+
+// completeAnnotations is for a workload that already uses podlease.
+func (p *planner) completeAnnotations() {
+	if len(p.Annotations) > 0 {
+		p.annotate("Add the annotations.")
+	}
+	p.Warnings = append(p.Warnings, podplan.Texts(p.today.PartFindings(p.claims()))...)
 }
 
 // begin makes the choices that do not depend on the image.
@@ -114,7 +136,7 @@ func begin(facts Facts, wish Wish) *planner {
 	p.today, _ = review.AsWorkload(facts.Workload)
 	p.Plan = Plan{
 		Kind: p.today.Kind, Namespace: p.today.Namespace, Name: p.today.Name, Annotations: map[string]string{},
-		Alternatives: []Alternative{}, Blockers: []string{}, Warnings: []string{}, Steps: []Step{},
+		Alternatives: []Alternative{}, Parts: []Part{}, Blockers: []string{}, Warnings: []string{}, Steps: []Step{},
 	}
 	p.services = p.today.Services(review.Cluster{Services: all[*corev1.Service](facts.Beside)})
 	p.future = map[target]metav1.Object{p.workload(): facts.Workload}

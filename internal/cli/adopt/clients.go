@@ -23,10 +23,9 @@ import (
 type reach int
 
 const (
-	anyPod      reach = iota // there are no clients, or all Pods serve
+	byService   reach = iota // all Pods serve, or each Service selects the role
 	byForwarder              // each Pod passes them on
 	byReadiness              // only the active Pod is Ready
-	byRole                   // the Service selects the role
 )
 
 // link is a port of a Service, with the port in the Pod to which it leads.
@@ -69,9 +68,11 @@ func (l link) obstacle() string {
 func (l link) defeatsForwarder() bool { return l.obstacle() != "" }
 
 // forMetrics also looks at the Service's name, because operators call their port for metrics https.
+// The name of a Service's only port outranks that of the container's port.
 func (p *planner) forMetrics(l link) bool {
 	name := strings.TrimSuffix(l.service.Name, "-service")
-	return podsettings.IsMetricsPort(l.port().Name) || podsettings.IsMetricsPort(l.name) ||
+	outranked := len(l.service.Spec.Ports) == 1 && l.port().Name != ""
+	return podsettings.IsMetricsPort(l.port().Name) || podsettings.IsMetricsPort(l.name) && !outranked ||
 		strings.HasSuffix(name, "-metrics") && name != p.Name
 }
 
@@ -86,7 +87,7 @@ func (p *planner) links() (links []link) {
 	return links
 }
 
-// findClients omits headless Services beside another one, because they only give the Pods names.
+// findClients omits headless Services beside another one, which then decides the mode.
 func (p *planner) findClients() []link {
 	clients := slices.DeleteFunc(p.links(), p.forMetrics)
 	if direct := slices.DeleteFunc(slices.Clone(clients), link.headless); len(direct) > 0 {
@@ -133,13 +134,11 @@ func (p *planner) chooseReach() {
 		p.block("Service %s leads to another container than %q, and only the active Pod would serve it: move %[2]q to "+
 			"a workload of its own, or use --mode server if it gets the requests", p.clients[0].service.Name, p.today.AppName())
 	case p.shape.allowsUnreadyStandbys() &&
-		!slices.ContainsFunc(p.clients, func(l link) bool { return l.service.Spec.PublishNotReadyAddresses }):
+		!slices.ContainsFunc(p.clients, func(l link) bool { return p.listsUnready(l.service) }):
 		p.reach = byReadiness
 		if !p.today.Gated {
 			p.set(annotations.Readiness, annotations.ReadinessActive)
 		}
-	default:
-		p.reach = byRole
 	}
 }
 
@@ -155,7 +154,7 @@ func (p *planner) chooseForwards() {
 			continue
 		}
 		names = append(names, l.name)
-		if p.leadsToApp(l) {
+		if p.leadsToApp(l) && !podsettings.IsMetricsPort(l.name) {
 			byMode = append(byMode, l.name) // once a step has named the port
 		}
 	}
@@ -272,21 +271,4 @@ func (p *planner) sharers(s *corev1.Service) (others []review.Workload) {
 		}
 	}
 	return others
-}
-
-// selectRole comes after the first election, because a Service would have no endpoint before.
-func (p *planner) selectRole() {
-	commands := []string{p.awaitPods("--for=condition=Ready", annotations.Role+"="+annotations.RoleActive)}
-	for n, l := range p.clients {
-		if n > 0 && p.clients[n-1].service == l.service {
-			continue
-		}
-		for _, other := range p.sharers(l.service) {
-			p.block("Service %s must select the active Pod, and would then drop the Pods of %s %s: "+
-				"give each workload its own Service", l.service.Name, other.Kind, other.Name)
-		}
-		commands = append(commands,
-			p.merge(serviceTarget(l.service), nest("spec.selector", Tree{annotations.Role: annotations.RoleActive})))
-	}
-	p.step("Let each Service select only the active Pod. Until then, standbys refuse its connections.", commands...)
 }

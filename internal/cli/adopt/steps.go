@@ -66,7 +66,12 @@ func (p *planner) annotationPatch() Tree {
 }
 
 func (p *planner) annotate(text string, then ...string) {
-	p.step(text, append([]string{p.merge(p.workload(), p.Patch)}, then...)...)
+	template := Tree{"metadata": Tree{"annotations": p.Annotations}}
+	spec, about := p.placement()
+	if spec != nil {
+		template["spec"] = spec
+	}
+	p.step(text+about, append([]string{p.merge(p.workload(), nest(p.today.Path.String(), template))}, then...)...)
 }
 
 // maxLateness is in seconds. The Redis nodes remember a run for a day.
@@ -99,7 +104,7 @@ func (p *planner) endsOldPodsFirst() bool {
 	case p.shape.several():
 		return false
 	}
-	return p.Mode == annotations.ModeWorker || len(p.exclusiveClaims()) > 0
+	return p.Mode == annotations.ModeWorker || p.mayNotStart() || p.addsAffinity
 }
 
 func (p *planner) replacePods() {
@@ -125,9 +130,7 @@ func (p *planner) replacePods() {
 	default:
 		p.roll(apart)
 	}
-	if p.reach == byRole {
-		p.selectRole()
-	}
+	p.selectRole()
 	p.addStandbys(running, apart)
 	p.closeTrialGap()
 }
@@ -210,18 +213,15 @@ func (p *planner) whenScaled(policy appsv1.PersistentVolumeClaimRetentionPolicyT
 	return p.merge(p.workload(), nest("spec.persistentVolumeClaimRetentionPolicy", Tree{"whenScaled": policy}))
 }
 
-// addStandbys sets the final replicas and strategy. From here on, podlease keeps the Pods apart.
+// addStandbys sets the final replicas and strategy.
 func (p *planner) addStandbys(running int32, apart bool) {
-	replicas, spec := p.shape.replicas, Tree{}
-	if p.wantsStandby() {
-		replicas = max(replicas, 2)
-	}
+	replicas, spec := p.finalReplicas(), Tree{}
 	var text string
 	if replicas > running {
 		spec["replicas"], text = replicas, "Add standbys. "
 	}
-	sharesClaim := len(p.exclusiveClaims()) > 0
-	keepsRecreate := sharesClaim && !p.shape.several() || p.shape.recreates() && (sharesClaim || !p.stopsStandbys())
+	keepsRecreate := p.mayNotStart() && !p.shape.several() ||
+		p.shape.recreates() && (len(p.open) > 0 || !p.stopsStandbys())
 	recreates := apart || p.shape.recreates()
 	if p.shape.deployment != nil && !keepsRecreate && (recreates || p.gated() && replicas > running) {
 		spec["strategy"], text = p.strategy(replicas), text+"Use RollingUpdate, so that a rollout only hands over. "
@@ -234,15 +234,9 @@ func (p *planner) addStandbys(running int32, apart bool) {
 		commands = append(commands, p.whenScaled("Delete"))
 	}
 	if len(commands) > 0 {
-		p.step(text+"podlease now keeps the Pods apart.", commands...)
+		p.step(text+"Only the active Pod now does the app's work.", commands...)
 	}
 	p.pinAutoscaler(replicas, "More replicas would only be more standbys, and one replica has none.")
-}
-
-// wantsStandby is false if a second Pod could not start, or would take over with other data.
-func (p *planner) wantsStandby() bool {
-	return p.stopsStandbys() && p.shape.replicas > 0 && p.shape.daemonSet == nil &&
-		len(p.exclusiveClaims()) == 0 && !p.hasOwnVolumes()
 }
 
 // strategy keeps the limits of today, unless only one of the replicas is Ready.

@@ -29,7 +29,8 @@ func factsOf(t *testing.T, text string) adopt.Facts {
 //
 //	given   a manifest that begins with the workload
 //	image   the configurations in the registry
-//	adopt   [mode=…] [container=…] [command=…] [stop-signal=…] [first-rollout=…] [only=(topic, …)]
+//	adopt   [mode=…] [container=…] [command=…] [stop-signal=…] [first-rollout=…]
+//	        [accept=(part, …)] [files] [only=(topic, …)]
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var facts adopt.Facts
@@ -61,6 +62,8 @@ func decide(t *testing.T, d *datadriven.TestData, facts adopt.Facts) string {
 	d.MaybeScanArgs(t, "command", &wish.Command)
 	d.MaybeScanArgs(t, "stop-signal", &wish.StopSignal)
 	d.MaybeScanArgs(t, "first-rollout", (*string)(&wish.FirstRollout))
+	d.MaybeScanArgs(t, "accept", &wish.Accept)
+	facts.FromFiles = d.HasArg("files")
 	d.MaybeScanArgs(t, "only", &only)
 	var out strings.Builder
 	say := func(topic, format string, args ...any) {
@@ -75,6 +78,12 @@ func decide(t *testing.T, d *datadriven.TestData, facts adopt.Facts) string {
 	say("why", "%s", plan.Why)
 	for _, other := range plan.Alternatives {
 		say("or", "%s, if %s", other.Mode, other.If)
+	}
+	if plan.Gain != "" {
+		say("gain", "%s", plan.Gain)
+	}
+	for _, part := range plan.Parts {
+		say("part", "%s: %s", part.Name, part.Effect)
 	}
 	for _, key := range slices.Sorted(maps.Keys(plan.Annotations)) {
 		say("add", "%s: %s", key, plan.Annotations[key])

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
-	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -46,7 +45,7 @@ func (p *planner) warnAboutSurroundings() {
 	case len(others) > 0 && p.Mode == annotations.ModeCron:
 		p.warn("a Pod skips the command of a run that has succeeded, and its Job then ends only if %s ends by "+
 			"itself: make that a native sidecar", strings.Join(others, ", "))
-	case len(others) > 0:
+	case len(others) > 0 && !p.hasStandbys():
 		p.warn("podlease stops only container %q: %s also runs in each standby",
 			p.today.AppName(), strings.Join(others, ", "))
 	}
@@ -60,7 +59,6 @@ func (p *planner) warnAboutSurroundings() {
 	if p.shape.several() && p.ownElection() == "" {
 		p.warn("several Pods work today: afterwards, one Pod must do the work of all")
 	}
-	p.warnAboutVolumes()
 	p.warnAboutHeadless()
 }
 
@@ -74,66 +72,10 @@ func managerOf(o metav1.Object) string {
 	return o.GetLabels()["app.kubernetes.io/managed-by"]
 }
 
-// exclusiveClaim is a claim that all Pods use, and that may keep a second Pod from starting.
-type exclusiveClaim struct {
-	name string
-	// mode is empty if adopt does not see the claim.
-	mode corev1.PersistentVolumeAccessMode
-}
-
-func (p *planner) exclusiveClaims() (found []exclusiveClaim) {
-	modes := map[string][]corev1.PersistentVolumeAccessMode{}
-	for _, claim := range all[*corev1.PersistentVolumeClaim](p.Beside) {
-		modes[claim.Name] = claim.Spec.AccessModes
-	}
-	for _, v := range p.today.Pod.Spec.Volumes {
-		if v.PersistentVolumeClaim == nil {
-			continue
-		}
-		name := v.PersistentVolumeClaim.ClaimName
-		switch has := modes[name]; {
-		case len(has) == 0:
-			found = append(found, exclusiveClaim{name: name})
-		case slices.Contains(has, corev1.ReadWriteMany):
-		case slices.Contains(has, corev1.ReadOnlyMany) && (len(has) == 1 || v.PersistentVolumeClaim.ReadOnly):
-		case slices.Contains(has, corev1.ReadWriteOncePod):
-			found = append(found, exclusiveClaim{name, corev1.ReadWriteOncePod})
-		default:
-			found = append(found, exclusiveClaim{name, corev1.ReadWriteOnce})
-		}
-	}
-	return found
-}
-
-func (p *planner) hasOwnVolumes() bool {
-	return p.shape.statefulSet != nil && len(p.shape.statefulSet.VolumeClaimTemplates) > 0
-}
-
-func (p *planner) warnAboutVolumes() {
-	for _, claim := range p.exclusiveClaims() {
-		switch claim.mode {
-		case corev1.ReadWriteOncePod:
-			p.warn("claim %s is ReadWriteOncePod, so a standby would stay Pending, and the steps add none: "+
-				"use ReadWriteMany", claim.name)
-		case corev1.ReadWriteOnce:
-			p.warn("claim %s is ReadWriteOnce, so a standby on another Kubernetes node would not start, and the steps "+
-				"add none: use ReadWriteMany, or keep the Pods on one node with a Pod affinity", claim.name)
-		default:
-			p.warn("adopt does not see claim %s, so the steps add no standby: add one if the claim is ReadWriteMany",
-				claim.name)
-		}
-	}
-	if p.hasOwnVolumes() {
-		p.warn("each Pod has its own volume, so a standby takes over with other data, and the steps add none: " +
-			"use two replicas only if the app can work from any of the volumes")
-	}
-}
-
-// warnAboutHeadless finds the headless Services that findClients has omitted.
+// warnAboutHeadless finds the Service that only gives the Pods of a StatefulSet their names.
 func (p *planner) warnAboutHeadless() {
 	for _, s := range p.services {
-		hasClients := slices.ContainsFunc(p.clients, func(l link) bool { return l.service == s })
-		if s.Spec.ClusterIP == corev1.ClusterIPNone && !hasClients && len(p.clients) > 0 && !p.gated() {
+		if p.onlyNamesPods(s) && !p.gated() {
 			p.warn("the headless Service %s also lists standbys, on which the app does not run: "+
 				"let clients use Service %s", s.Name, p.clients[0].service.Name)
 		}

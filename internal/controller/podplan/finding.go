@@ -24,6 +24,7 @@ const (
 	MeshRedirect     FindingKind = "mesh-redirect"
 	UpdateStalls     FindingKind = "update-stalls"
 	LeaseNotObeyed   FindingKind = "lease-not-obeyed"
+	PartInStandby    FindingKind = "part-in-standby"
 	CapabilitiesLost FindingKind = "capabilities-lost"
 	ReadinessIgnored FindingKind = "load-balancer-ignores-readiness"
 

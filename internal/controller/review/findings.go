@@ -98,14 +98,14 @@ func (w Workload) serviceHints(c Cluster) []podplan.Finding {
 	if w.Forwards() {
 		return w.forwardHints(c)
 	}
-	if !w.standbysAreReadyAndIdle() || !w.listens() {
+	if !w.standbysAreReadyAndIdle() || !w.Listens() {
 		return nil
 	}
 	return w.standbysRefuse("any Service that selects all Pods", c)
 }
 
-// listens reports whether the app has a port.
-func (w Workload) listens() bool {
+// Listens reports whether the app has a port.
+func (w Workload) Listens() bool {
 	c := w.App
 	return c != nil && (len(c.Ports) > 0 || c.ReadinessProbe != nil && c.ReadinessProbe.Exec == nil)
 }

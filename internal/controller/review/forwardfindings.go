@@ -67,13 +67,14 @@ func (w Workload) isForwarded(s *corev1.Service, port corev1.ServicePort) bool {
 }
 
 // bypasses finds Services that lead to a forwarded port of the app itself. It accepts a headless
-// Service beside one that uses the forwarder, because a StatefulSet needs it for the Pods' names.
+// Service beside one that uses the forwarder, because a StatefulSet needs it for the Pods' names,
+// and one that selects the role.
 func (w Workload) bypasses(c Cluster) (out []podplan.Finding) {
 	services := w.Services(c)
 	for _, r := range w.Routes {
 		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return w.leadsTo(s, r.Listen) })
 		for _, s := range services {
-			if w.leadsTo(s, r.App) && (!isHeadless(s) || !served) {
+			if w.leadsTo(s, r.App) && (!isHeadless(s) || !served && s.Spec.Selector[c.roleLabel()] == "") {
 				out = append(out, bypass(r, s)...)
 			}
 		}
@@ -139,7 +140,7 @@ func (w Workload) hiddenStandbys(c Cluster) (out []podplan.Finding) {
 	}
 	for _, s := range w.Services(c) {
 		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
-		if s.Spec.Selector[c.roleLabel()] != "" && slices.ContainsFunc(s.Spec.Ports, forwarded) {
+		if s.Spec.Selector[c.roleLabel()] != "" && !isHeadless(s) && slices.ContainsFunc(s.Spec.Ports, forwarded) {
 			out = append(out, podplan.Found(podplan.ForwarderGap, when+"remove "+c.roleLabel()+" from the selector",
 				"Service %s selects only the active Pod"+effect, s.Name)...)
 		}

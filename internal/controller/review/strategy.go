@@ -95,7 +95,7 @@ func (w Workload) trialGap(c Cluster) []podplan.Finding {
 	publishes := func(s *corev1.Service) bool {
 		return w.selectedBy(s, c) && s.Spec.PublishNotReadyAddresses && s.Spec.Selector[c.roleLabel()] != ""
 	}
-	if !w.Exec || !w.listens() || w.Forwards() ||
+	if !w.Exec || !w.Listens() || w.Forwards() ||
 		oldPods != 1 || minReady >= trialSeconds || slices.ContainsFunc(c.Services, publishes) {
 		return nil
 	}

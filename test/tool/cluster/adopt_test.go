@@ -117,9 +117,9 @@ var _ = Describe("podlease adopt", func() {
 			WithContext(ctx).WithTimeout(timeout).Should(ContainSubstring("not checked: list persistentvolumeclaims"))
 
 		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/consumer", "-o=json"))
-		Expect(plan.Warnings).To(ContainElement(ContainSubstring("claim data is ReadWriteOnce")))
+		Expect(plan.Warnings).To(ContainElement(ContainSubstring("ReadWriteOnce claim")))
 		plan.apply(ctx)
-		Expect(get(ctx, ns, "consumer").Spec.Strategy.Type).To(Equal(appsv1.RecreateDeploymentStrategyType))
-		Expect(autoscalers.Get(ctx, "consumer", metav1.GetOptions{})).To(HaveField("Spec.MaxReplicas", int32(1)))
+		Expect(get(ctx, ns, "consumer").Spec.Template.Spec.Affinity.PodAffinity).NotTo(BeNil())
+		Expect(autoscalers.Get(ctx, "consumer", metav1.GetOptions{})).To(HaveField("Spec.MaxReplicas", int32(2)))
 	}, SpecTimeout(timeout))
 })

@@ -1,0 +1,72 @@
+package adopt
+
+import (
+	"cmp"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// listsUnready reports whether a Service's clients would also reach a standby that is not Ready.
+func (p *planner) listsUnready(s *corev1.Service) bool {
+	readiness := cmp.Or(p.today.Template.Annotations[annotations.Readiness], annotations.ReadinessActive)
+	return s.Spec.PublishNotReadyAddresses || review.IgnoresReadiness(s, readiness)
+}
+
+func (p *planner) linksOf(s *corev1.Service) []link {
+	return slices.DeleteFunc(p.links(), func(l link) bool { return l.service != s })
+}
+
+// onlyNamesPods reports whether s is the headless Service of a StatefulSet, and clients have another
+// Service for each of its ports.
+func (p *planner) onlyNamesPods(s *corev1.Service) bool {
+	needed := func(l link) bool {
+		return !p.forMetrics(l) &&
+			!slices.ContainsFunc(p.clients, func(c link) bool { return c.service != s && c.number == l.number })
+	}
+	return p.shape.statefulSet != nil && p.shape.statefulSet.ServiceName == s.Name && len(p.clients) > 0 &&
+		s.Spec.ClusterIP == corev1.ClusterIPNone && !slices.ContainsFunc(p.linksOf(s), needed)
+}
+
+// reachesStandbys reports whether a Service would send connections to a standby that refuses them.
+// It accepts a failed scrape where the Service must keep its other Pods.
+func (p *planner) reachesStandbys(s *corev1.Service) bool {
+	if s.Spec.Selector[annotations.Role] != "" || p.gated() && !p.listsUnready(s) || p.onlyNamesPods(s) {
+		return false
+	}
+	forwarded := func(l link) bool {
+		return p.reach == byForwarder && l.forwardable() && !p.forMetrics(l)
+	}
+	links := p.linksOf(s)
+	keepsPods := slices.ContainsFunc(links, forwarded) || len(p.sharers(s)) > 0
+	return slices.ContainsFunc(links, func(l link) bool {
+		return !forwarded(l) && (!p.forMetrics(l) || p.leadsToApp(l) && !keepsPods)
+	})
+}
+
+// selectRole comes after the first election, because a Service would have no endpoint before.
+func (p *planner) selectRole() {
+	var commands []string
+	for _, s := range p.services {
+		if !p.stopsStandbys() || !p.reachesStandbys(s) {
+			continue
+		}
+		for _, other := range p.sharers(s) {
+			p.block("Service %s must select the active Pod, and would then drop the Pods of %s %s: "+
+				"give each workload its own Service", s.Name, other.Kind, other.Name)
+		}
+		commands = append(commands,
+			p.merge(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: annotations.RoleActive})))
+	}
+	if len(commands) == 0 {
+		return
+	}
+	if p.shape.replicas > 0 {
+		commands = slices.Insert(commands, 0,
+			p.awaitPods("--for=condition=Ready", annotations.Role+"="+annotations.RoleActive))
+	}
+	p.step("Let these Services select only the active Pod. Until then, standbys refuse their connections.", commands...)
+}

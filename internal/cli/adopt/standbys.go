@@ -1,0 +1,147 @@
+package adopt
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// Part is a [review.Part] that keeps the steps from adding a replica, unless the user accepts it.
+type Part struct {
+	Name   string `json:"name"`
+	Effect string `json:"effect"`
+	// Acceptable is false if a standby would not start, whatever the user accepts.
+	Acceptable bool `json:"acceptable"`
+	Accepted   bool `json:"accepted"`
+}
+
+// Gain is what the steps bring.
+type Gain string
+
+// The values of Gain.
+const (
+	FailOver       Gain = "fail-over"
+	FasterRollouts Gain = "faster-rollouts"
+	Nothing        Gain = "nothing"
+)
+
+// unseenService stands for the Services that the user has left out of the files.
+var unseenService = review.Part{
+	Name: "service/unseen", Harm: review.ActsBeside,
+	Effect: "the app listens at a port, and a standby would refuse the clients of a Service that is not in the " +
+		"files; give adopt the Services with another --filename, or accept this if there is none",
+}
+
+func (p *planner) claims() []*corev1.PersistentVolumeClaim {
+	return all[*corev1.PersistentVolumeClaim](p.Beside)
+}
+
+// hasStandbys reports whether the workload's other Pods would wait without their app.
+func (p *planner) hasStandbys() bool {
+	return p.stopsStandbys() && !p.shape.batch() && p.Mode != annotations.ModeCron
+}
+
+// weighParts decides whether the steps may add a replica, and whether it needs a Pod affinity.
+func (p *planner) weighParts() {
+	if p.hasStandbys() {
+		p.parts = p.today.Parts(p.claims())
+		if p.FromFiles && len(p.services) == 0 && p.today.Listens() {
+			p.parts = append(p.parts, unseenService)
+		}
+	}
+	var acceptable []string
+	for _, part := range p.parts {
+		if isAcceptable(part) {
+			acceptable = append(acceptable, part.Name)
+		}
+	}
+	for _, name := range p.wish.Accept {
+		if !slices.Contains(acceptable, name) {
+			p.block("--accept %q is no part that you can accept: want %s", name,
+				cmp.Or(strings.Join(acceptable, " or "), "no --accept"))
+		}
+	}
+	if p.shape.daemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, harms(review.OfTheMachine)) {
+		p.block("each Pod of this DaemonSet seems to work for its own machine, and podlease would stop all but one: "+
+			"if one Pod can do the work of all, give --mode %s", p.Mode)
+	}
+	p.open = slices.DeleteFunc(slices.Clone(p.parts), p.accepts)
+	if len(p.open) > 0 && !slices.ContainsFunc(p.open, func(o review.Part) bool { return o.Harm != review.NeedsAffinity }) &&
+		p.canShareMachine() {
+		p.open, p.addsAffinity = nil, true
+	}
+	for _, part := range p.parts {
+		if part.Harm != review.NeedsAffinity || !p.canShareMachine() {
+			p.Parts = append(p.Parts, Part{part.Name, part.Effect, isAcceptable(part), p.accepts(part)})
+		} else if !p.addsAffinity {
+			p.warn("%s: the steps add a Pod affinity for that as soon as they add a standby", part.Effect)
+		}
+	}
+}
+
+func harms(kinds ...review.Harm) func(review.Part) bool {
+	return func(part review.Part) bool { return slices.Contains(kinds, part.Harm) }
+}
+
+func isAcceptable(part review.Part) bool {
+	return !harms(review.NeedsAffinity, review.OnlyOnePod)(part)
+}
+
+func (p *planner) accepts(part review.Part) bool {
+	return isAcceptable(part) && slices.Contains(p.wish.Accept, part.Name)
+}
+
+// mayNotStart reports whether a new Pod may have to wait for an old one's volume or port.
+func (p *planner) mayNotStart() bool {
+	return slices.ContainsFunc(p.open, harms(review.MayNotMount, review.NeedsAffinity, review.OnlyOnePod))
+}
+
+// finalReplicas is the number of replicas after the steps.
+func (p *planner) finalReplicas() int32 {
+	if p.stopsStandbys() && p.shape.replicas == 1 && p.shape.daemonSet == nil && len(p.open) == 0 {
+		return 2
+	}
+	return p.shape.replicas
+}
+
+// sayGain looks at the workload as the steps leave it.
+func (p *planner) sayGain() {
+	w, _ := p.afterSteps()
+	switch s := shapeOf(p.future[p.workload()]); {
+	case s.batch() || s.replicas == 0:
+	case s.several() && !w.OnOneMachine():
+		p.Gain, p.GainText = FailOver, "a fail-over: another Pod takes over when the active one or its machine fails"
+	case s.overlaps() && p.stopsStandbys():
+		p.Gain, p.GainText = FasterRollouts, "only faster rollouts, in which the old Pod hands over to a new one that "+
+			"has already started: no standby would survive the machine"
+	case s.several():
+		p.Gain, p.GainText = FailOver, "a fail-over when the active Pod fails, but not when the Pods' machine does"
+	default:
+		p.Gain, p.GainText = Nothing, "nothing without a standby: one Pod fails over no faster than today, "+
+			"and it needs Redis to work"
+	}
+	if p.addsAffinity {
+		p.warn("the Pod affinity for the ReadWriteOnce claim also ties new Pods to a dead machine, until you delete its " +
+			"Node or its Pods by force: for a fail-over, use a ReadWriteMany claim")
+	}
+	p.suggestToleration()
+}
+
+// suggestToleration offers a Deployment of one the next best thing to a standby.
+func (p *planner) suggestToleration() {
+	isShort := func(t corev1.Toleration) bool {
+		return t.Key == corev1.TaintNodeUnreachable && t.TolerationSeconds != nil && *t.TolerationSeconds < 300
+	}
+	if !p.hasStandbys() || p.shape.deployment == nil || p.finalReplicas() != 1 || p.mayNotStart() ||
+		p.today.OnOneMachine() || slices.ContainsFunc(p.today.Pod.Spec.Tolerations, isShort) {
+		return
+	}
+	p.warn("Kubernetes replaces the Pod of a dead machine after about six minutes: for one minute, tolerate %s and %s "+
+		"with tolerationSeconds: 10. podlease keeps the old app from working on, but the new Pod lacks the data in an "+
+		"emptyDir or on the old machine", corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady)
+}

@@ -1,0 +1,66 @@
+package review_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/podlease/podlease/internal/controller/review"
+)
+
+// The property test of podlease adopt has the parts that do not depend on one another.
+func TestPartsDependOnWhereThePodsRun(t *testing.T) {
+	const (
+		volumes  = "volumes: [{name: a, hostPath: {path: /srv}}, {name: b, persistentVolumeClaim: {claimName: b}}]\n"
+		affinity = "affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: "
+	)
+	for spec, want := range map[string]string{
+		volumes: "volume/a volume/b",
+		volumes + "nodeSelector: {kubernetes.io/hostname: a}":                                   "",
+		volumes + affinity + "kubernetes.io/hostname, labelSelector: {matchLabels: {a: b}}}]}}": "",
+		volumes + affinity + "kubernetes.io/hostname, labelSelector: {matchLabels: {a: c}}}]}}": "volume/a volume/b",
+		volumes + affinity + "zone, labelSelector: {matchLabels: {a: b}}}]}}":                   "volume/a volume/b",
+		"{hostname: a, subdomain: b, hostPID: true, hostIPC: true}":                             "address/hostname device/host",
+		"containers: [{name: app, lifecycle: {postStart: {httpGet: {port: 1}}, preStop: {exec: {command: [leave]}}}}]": "" +
+			"hook/postStart hook/preStop",
+	} {
+		d := deployment(2, nil, "mode", "worker")
+		d.Spec.Template.Labels = map[string]string{"a": "b"}
+		if err := yaml.UnmarshalStrict([]byte(spec), &d.Spec.Template.Spec); err != nil {
+			t.Fatal(err)
+		}
+		w, _ := review.AsWorkload(d)
+		var got []string
+		for _, part := range w.Parts(nil) {
+			got = append(got, part.Name)
+		}
+		if !slices.Equal(got, strings.Fields(want)) {
+			t.Errorf("got %q, want %q for\n%s", got, want, spec)
+		}
+	}
+}
+
+func TestApplyWarnsAboutAPartOnlyIfAPodCanStandBy(t *testing.T) {
+	for _, tc := range []struct {
+		mode     string
+		replicas int32
+		strategy appsv1.DeploymentStrategyType
+		warns    bool
+	}{
+		{"worker", 2, appsv1.RecreateDeploymentStrategyType, true},
+		{"worker", 1, appsv1.RollingUpdateDeploymentStrategyType, true},
+		{"worker", 1, appsv1.RecreateDeploymentStrategyType, false},
+		{"ask", 2, appsv1.RollingUpdateDeploymentStrategyType, false},
+	} {
+		d := deployment(tc.replicas, nil, "mode", tc.mode)
+		d.Spec.Strategy.Type, d.Spec.Template.Spec.InitContainers = tc.strategy, []corev1.Container{{Name: "migrate"}}
+		r := check(t, d)
+		if warns := strings.Contains(strings.Join(r.Hints, ""), "container/migrate: "); warns != tc.warns || r.Refusal != nil {
+			t.Errorf("%+v: hints %q, refusal %v", tc, r.Hints, r.Refusal)
+		}
+	}
+}
