@@ -16,8 +16,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
-const adoptAbout = `Shows how a workload begins to use podlease: the annotations to add, what would go wrong, and
-the steps in a safe order. The command changes nothing.
+const adoptAbout = `Shows how a workload begins to use podlease: the annotations to add, what would go wrong, the
+steps in a safe order, and the way back. The command changes nothing.
 
 KIND is deployment, statefulset, daemonset, cronjob or job. The command reads the workload, its
 Services, volumes, autoscaler and NetworkPolicies from the cluster, or with --filename from a

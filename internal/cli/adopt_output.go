@@ -33,7 +33,8 @@ func (a adoption) writeTable(w io.Writer) error {
 		if err := writeYAML(w, "The annotations, as a patch:", a.Patch); err != nil {
 			return err
 		}
-		if err := writeYAML(w, "As values of a Helm chart:", adopt.Tree{"podAnnotations": a.Annotations}); err != nil {
+		const values = "As values of a Helm chart, which may nest this key or have another one (see helm show values):"
+		if err := writeYAML(w, values, adopt.Tree{"podAnnotations": a.Annotations}); err != nil {
 			return err
 		}
 	}
@@ -45,13 +46,25 @@ func (a adoption) writeTable(w io.Writer) error {
 	case len(a.Blockers) == 0:
 		fmt.Fprintln(w, "\nThere is nothing to add.")
 	}
-	for n, step := range a.Steps {
-		writeWrapped(w, fmt.Sprintf("%3d. ", n+1), "     ", step.Text)
+	writeSteps(w, a.Steps)
+	if len(a.WayBack) > 0 {
+		fmt.Fprintln(w, "\nThe way back. Keep it, because adopt cannot know it after the steps.")
+	}
+	writeSteps(w, a.WayBack)
+	return nil
+}
+
+func writeSteps(w io.Writer, steps []adopt.Step) {
+	const indent = "     "
+	for n, step := range steps {
+		writeWrapped(w, fmt.Sprintf("%3d. ", n+1), indent, step.Text)
+		if step.Helm != "" {
+			writeWrapped(w, indent, indent, "With Helm: "+step.Helm)
+		}
 		for _, command := range step.Commands {
-			fmt.Fprintf(w, "       %s\n", command)
+			fmt.Fprintf(w, "%s  %s\n", indent, command)
 		}
 	}
-	return nil
 }
 
 func (a adoption) writeParts(w io.Writer) {

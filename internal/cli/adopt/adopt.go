@@ -69,6 +69,8 @@ type Plan struct {
 	Blockers []string `json:"blockers"`
 	Warnings []string `json:"warnings"`
 	Steps    []Step   `json:"steps"`
+	// WayBack has the steps that restore the workload after all of Steps.
+	WayBack []Step `json:"wayBack"`
 }
 
 // planner makes one plan.
@@ -112,12 +114,13 @@ func Decide(facts Facts, wish Wish) Plan {
 		p.checkShape()
 		p.weighParts()
 		p.planSteps()
+		p.planWayBack()
 		p.sayGain()
 		p.warnAboutSurroundings()
 	}
 	p.askWebhook()
 	if len(p.Blockers) > 0 {
-		p.Steps, p.Gain, p.GainText = []Step{}, "", ""
+		p.Steps, p.WayBack, p.Gain, p.GainText = []Step{}, []Step{}, "", ""
 	}
 	return p.Plan
 }
@@ -137,6 +140,7 @@ func begin(facts Facts, wish Wish) *planner {
 	p.Plan = Plan{
 		Kind: p.today.Kind, Namespace: p.today.Namespace, Name: p.today.Name, Annotations: map[string]string{},
 		Alternatives: []Alternative{}, Parts: []Part{}, Blockers: []string{}, Warnings: []string{}, Steps: []Step{},
+		WayBack: []Step{},
 	}
 	p.services = p.today.Services(review.Cluster{Services: all[*corev1.Service](facts.Beside)})
 	p.future = map[target]metav1.Object{p.workload(): facts.Workload}

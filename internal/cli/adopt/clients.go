@@ -242,6 +242,7 @@ func (p *planner) targetNames() {
 		p.step("Set each targetPort to the name of the port, when all Pods have that name. The number would "+
 			"bypass the forwarder, and reach standbys, which refuse connections.",
 			slices.Concat([]string{p.awaitRollout()}, commands)...)
+		p.withHelm(helmService)
 	}
 }
 

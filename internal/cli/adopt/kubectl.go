@@ -38,11 +38,19 @@ func (p *planner) workload() target { return target(strings.ToLower(p.Kind) + "/
 
 func serviceTarget(s *corev1.Service) target { return target("service/" + s.Name) }
 
-// merge returns the command for a merge patch.
+func autoscalerTarget(a metav1.Object) target {
+	return target("horizontalpodautoscaler/" + a.GetName())
+}
+
+// patch returns the command for a merge patch.
+func (p *planner) patch(t target, patch Tree) string {
+	return p.kubectl("patch", string(t), "--type=merge", "-p", compactJSON(patch))
+}
+
+// merge is patch for the steps to podlease, which change the future.
 func (p *planner) merge(t target, patch Tree) string {
-	body := compactJSON(patch)
-	p.foresee(t, func(object []byte) ([]byte, error) { return jsonpatch.MergePatch(object, []byte(body)) })
-	return p.kubectl("patch", string(t), "--type=merge", "-p", body)
+	p.foresee(t, func(object []byte) ([]byte, error) { return jsonpatch.MergePatch(object, []byte(compactJSON(patch))) })
+	return p.patch(t, patch)
 }
 
 // edit returns the command for a JSON patch, which can change one element of a list.

@@ -20,8 +20,10 @@ type Alternative struct {
 	If string `json:"if"`
 }
 
+const alreadyUses = "already uses podlease"
+
 func (p *planner) keepMode() {
-	p.Mode, p.Why = p.today.Mode, "the workload already uses podlease"
+	p.Mode, p.Why = p.today.Mode, "the workload "+alreadyUses
 	if p.wish.Mode != "" && p.wish.Mode != p.Mode {
 		p.block("the workload already uses podlease, and adopt plans no change of its mode: leave out --mode")
 	}

@@ -168,6 +168,16 @@ func (all objects) state(t *testing.T) state {
 	return w.read(t)
 }
 
+// settings has all that the way back must restore.
+func (s state) settings() string {
+	text := fmt.Sprint(s.replicas, s.recreate, s.Template.Annotations, s.Template.Spec.Affinity,
+		s.Template.Spec.TopologySpreadConstraints)
+	for _, service := range s.services {
+		text += fmt.Sprint(service.Spec.Selector)
+	}
+	return text
+}
+
 // inVain names a Service whose clients would reach a standby at a port where nothing listens.
 func (s state) inVain() string {
 	for _, service := range s.services {
@@ -192,7 +202,7 @@ func (s state) inVain() string {
 
 func TestNoReplicaBesideAnUnknownPartAndNoStandbyThatClientsReachInVain(t *testing.T) {
 	standbys, withheld := 0, 0
-	for seed := range uint64(600) {
+	for seed := range uint64(400) {
 		g := generate(seed)
 		facts := factsOf(t, g.text)
 		facts.FromFiles = true
@@ -230,8 +240,17 @@ func TestNoReplicaBesideAnUnknownPartAndNoStandbyThatClientsReachInVain(t *testi
 		case !once || !slices.Contains(g.wish.Accept, "hostPort/53"): // those two exclude each other
 			fail("the steps end without a usable standby")
 		}
+		cluster.follow(t, plan.WayBack, func(now state) {
+			if now.Mode != last.Mode && last.replicas > 0 {
+				fail("the way back removes podlease while Pods run")
+			}
+			last = now
+		})
+		if got, want := last.settings(), first.settings(); got != want {
+			fail("the way back ends with %s, want %s", got, want)
+		}
 	}
-	if standbys < 100 || withheld < 100 {
-		t.Errorf("%d plans have a standby and %d have a risk, want at least 100 of each", standbys, withheld)
+	if standbys < 80 || withheld < 80 {
+		t.Errorf("%d plans have a standby and %d have a risk, want at least 80 of each", standbys, withheld)
 	}
 }

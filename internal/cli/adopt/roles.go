@@ -69,4 +69,5 @@ func (p *planner) selectRole() {
 			p.awaitPods("--for=condition=Ready", annotations.Role+"="+annotations.RoleActive))
 	}
 	p.step("Let these Services select only the active Pod. Until then, standbys refuse their connections.", commands...)
+	p.withHelm(helmService)
 }

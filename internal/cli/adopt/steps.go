@@ -17,6 +17,8 @@ type Step struct {
 	Text string `json:"text"`
 	// Commands are lines for a POSIX shell. Without any, the user does the step by hand.
 	Commands []string `json:"commands"`
+	// Helm says what to observe if the step is a change of a chart's values.
+	Helm string `json:"helm,omitempty"`
 }
 
 // Rollout says how the first Pods with podlease replace the old ones, which obey no lease.
@@ -30,7 +32,7 @@ const (
 )
 
 func (p *planner) step(text string, commands ...string) {
-	p.Steps = append(p.Steps, Step{text, append([]string{}, commands...)})
+	p.Steps = append(p.Steps, Step{Text: text, Commands: append([]string{}, commands...)})
 }
 
 func (p *planner) planSteps() {
@@ -72,6 +74,7 @@ func (p *planner) annotate(text string, then ...string) {
 		template["spec"] = spec
 	}
 	p.step(text+about, append([]string{p.merge(p.workload(), nest(p.today.Path.String(), template))}, then...)...)
+	p.withHelm(p.helmCheck())
 }
 
 // maxLateness is in seconds. The Redis nodes remember a run for a day.
@@ -115,7 +118,8 @@ func (p *planner) replacePods() {
 	}
 	if apart && p.shape.deployment != nil && !p.shape.recreates() {
 		p.step("Set the strategy Recreate. An old Pod obeys no lease, so it must end before a new one starts.",
-			p.merge(p.workload(), nest("spec.strategy", Tree{"type": "Recreate", "rollingUpdate": nil})))
+			p.merge(p.workload(), nest("spec.strategy", recreate())))
+		p.withHelm(helmStrategy)
 	}
 	if p.reach == byForwarder {
 		p.namePorts()
@@ -173,6 +177,7 @@ func (p *planner) roll(apart bool) {
 	if p.shape.deployment != nil && !apart && !p.shape.recreates() {
 		p.step("Let a rollout go on with one Ready Pod. A standby is never Ready.",
 			p.merge(p.workload(), nest("spec.strategy", p.strategy(p.shape.replicas))))
+		p.withHelm(helmStrategy)
 	}
 	p.annotate(text, p.awaitPods("--for=delete", "!"+annotations.Injected), // rollout status would wait forever
 		p.kubectl("wait", string(p.workload()),
@@ -190,16 +195,24 @@ func (p *planner) awaitSidecars() string {
 // noNode is a label that no Kubernetes node has.
 const noNode = annotations.Prefix + "adoption"
 
-// restart ends all Pods of a kind that has no strategy Recreate. It returns the new replicas.
-func (p *planner) restart() int32 {
-	stop, start := nest("spec", Tree{"replicas": 0}), nest("spec", Tree{"replicas": 1})
-	how := "Scale to 0"
+// stopAndStart returns the patches that end all Pods, and that let them start again.
+func (p *planner) stopAndStart(replicas int32) (stop, start Tree) {
 	if p.shape.daemonSet != nil {
 		const at = "spec.template.spec.nodeSelector"
-		stop, start, how = nest(at, Tree{noNode: "waiting"}), nest(at, Tree{noNode: nil}), "Select no Kubernetes node"
+		return nest(at, Tree{noNode: "waiting"}), nest(at, Tree{noNode: nil})
+	}
+	return nest("spec", Tree{"replicas": 0}), nest("spec", Tree{"replicas": replicas})
+}
+
+// restart ends all Pods of a kind that has no strategy Recreate. It returns the new replicas.
+func (p *planner) restart() int32 {
+	stop, start := p.stopAndStart(1)
+	how := "Scale to 0"
+	if p.shape.daemonSet != nil {
+		how = "Select no Kubernetes node"
 	}
 	if p.shape.deletesClaims() {
-		p.step("Keep the volumes. With today's policy, the next step would delete them.", p.whenScaled("Retain"))
+		p.step("Keep the volumes. With today's policy, the next step would delete them.", p.merge(p.workload(), whenScaled("Retain")))
 	}
 	p.step(how+", and wait. An old Pod obeys no lease, so it must end before a new one starts.",
 		p.merge(p.workload(), stop), p.awaitPods("--for=delete"))
@@ -209,8 +222,8 @@ func (p *planner) restart() int32 {
 	return 1
 }
 
-func (p *planner) whenScaled(policy appsv1.PersistentVolumeClaimRetentionPolicyType) string {
-	return p.merge(p.workload(), nest("spec.persistentVolumeClaimRetentionPolicy", Tree{"whenScaled": policy}))
+func whenScaled(policy appsv1.PersistentVolumeClaimRetentionPolicyType) Tree {
+	return nest("spec.persistentVolumeClaimRetentionPolicy", Tree{"whenScaled": policy})
 }
 
 // addStandbys sets the final replicas and strategy.
@@ -231,13 +244,18 @@ func (p *planner) addStandbys(running int32, apart bool) {
 		commands = append(commands, p.merge(p.workload(), nest("spec", spec)))
 	}
 	if running < p.shape.replicas && p.shape.deletesClaims() {
-		commands = append(commands, p.whenScaled("Delete"))
+		commands = append(commands, p.merge(p.workload(), whenScaled("Delete")))
 	}
 	if len(commands) > 0 {
 		p.step(text+"Only the active Pod now does the app's work.", commands...)
 	}
+	if spec["strategy"] != nil {
+		p.withHelm(helmStrategy)
+	}
 	p.pinAutoscaler(replicas, "More replicas would only be more standbys, and one replica has none.")
 }
+
+func recreate() Tree { return Tree{"type": "Recreate", "rollingUpdate": nil} }
 
 // strategy keeps the limits of today, unless only one of the replicas is Ready.
 func (p *planner) strategy(replicas int32) Tree {

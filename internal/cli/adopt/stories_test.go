@@ -96,6 +96,14 @@ func decide(t *testing.T, d *datadriven.TestData, facts adopt.Facts) string {
 	}
 	for _, step := range plan.Steps {
 		say("step", "%s", strings.Join(append([]string{step.Text}, step.Commands...), "\n  "))
+		if step.Helm != "" {
+			say("helm", "%s", step.Helm)
+		}
+	}
+	for _, step := range plan.WayBack {
+		if only != nil { // most stories are not about it
+			say("back", "%s", strings.Join(append([]string{step.Text}, step.Commands...), "\n  "))
+		}
 	}
 	return out.String()
 }

@@ -20,7 +20,7 @@ func (p *planner) warnAboutInput() {
 	if len(p.Skipped) > 0 {
 		p.warn("adopt skips %s", strings.Join(p.Skipped, ", "))
 	}
-	if p.Namespace == metav1.NamespaceDefault && managerOf(p.Workload) == "Helm" && p.Workload.GetUID() == "" {
+	if p.Namespace == metav1.NamespaceDefault && managedByHelm(p.Workload) && p.Workload.GetUID() == "" {
 		p.warn("the manifest has the namespace default: if the release is in another one, give helm template --namespace")
 	}
 }
@@ -31,7 +31,8 @@ func (p *planner) warnAboutSurroundings() {
 		p.warn("not checked: %v", err)
 	}
 	if manager := managerOf(p.Workload); manager != "" {
-		p.warn("%s manages this %s, and may undo a patch: make each step a change of its values or files", manager, p.Kind)
+		p.warn("%s manages this %s, and may undo a patch: make each patch a change of its values or files, "+
+			"and still run the commands that wait", manager, p.Kind)
 	}
 	if p.shape.job != nil && p.today.Template.Annotations[annotations.Lock] == "" {
 		p.warn("the lock has the Job's name, so only the Job's own Pods exclude each other: "+
@@ -68,6 +69,8 @@ func managerOf(o metav1.Object) string {
 		return "Argo CD"
 	case o.GetLabels()["kustomize.toolkit.fluxcd.io/name"]+o.GetLabels()["helm.toolkit.fluxcd.io/name"] != "":
 		return "Flux"
+	case managedByHelm(o):
+		return "Helm"
 	}
 	return o.GetLabels()["app.kubernetes.io/managed-by"]
 }
@@ -112,7 +115,7 @@ func (p *planner) pinAutoscaler(replicas int32, why string) {
 	}
 	limits := Tree{"minReplicas": max(replicas, 1), "maxReplicas": max(replicas, 1)}
 	p.step("Give the autoscaler one number of replicas, or delete it. "+why,
-		p.merge(target("horizontalpodautoscaler/"+a.Name), nest("spec", limits)))
+		p.merge(autoscalerTarget(a), nest("spec", limits)))
 }
 
 // openNetwork comes first, because a policy can keep all new Pods from Redis or from their clients.

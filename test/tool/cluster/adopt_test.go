@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"regexp"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -19,9 +20,14 @@ import (
 
 // adoption is the output of podlease adopt -o json.
 type adoption struct {
-	Mode     string
-	Warnings []string
-	Steps    []struct{ Commands []string }
+	Mode           string
+	Warnings       []string
+	Steps, WayBack steps
+}
+
+type steps []struct {
+	Commands []string
+	Helm     string
 }
 
 func adoptionOf(r result) (a adoption) {
@@ -34,12 +40,12 @@ func adoptionOf(r result) (a adoption) {
 var patchCommand = regexp.MustCompile(`^kubectl -n (\S+) patch (\w+)/(\S+) --type=(\w+) -p '(.*)'$`)
 
 // apply sends the patches of the steps. This API server has no Pods to wait for.
-func (a adoption) apply(ctx context.Context) {
+func (all steps) apply(ctx context.Context) {
 	GinkgoHelper()
 	groups := map[string]string{
 		"deployment": "/apis/apps/v1", "service": "/api/v1", "horizontalpodautoscaler": "/apis/autoscaling/v2",
 	}
-	for _, step := range a.Steps {
+	for _, step := range all {
 		for _, command := range step.Commands {
 			if m := patchCommand.FindStringSubmatch(command); m != nil {
 				kind := map[string]types.PatchType{"merge": types.MergePatchType, "json": types.JSONPatchType}[m[4]]
@@ -72,7 +78,7 @@ var _ = Describe("podlease adopt", func() {
 		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/orders", "-o=json"))
 		Expect(get(ctx, ns, "orders")).To(Equal(before))
 
-		plan.apply(ctx)
+		plan.Steps.apply(ctx)
 		d := get(ctx, ns, "orders")
 		Expect(d.Spec.Template.Annotations).To(Equal(map[string]string{"podlease.io/mode": "server"}))
 		Expect(*d.Spec.Replicas).To(BeEquivalentTo(2))
@@ -82,6 +88,61 @@ var _ = Describe("podlease adopt", func() {
 		again := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deploy", "orders", "-o=json"))
 		Expect(again.Steps).To(BeEmpty())
 		Expect(again.Warnings).To(BeEmpty())
+	}, SpecTimeout(timeout))
+
+	It("prints steps and a way back that work beside the server-side apply of Helm 4", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "adopt-helm")
+		const chart = `{"apiVersion": "apps/v1", "kind": "Deployment",
+			"metadata": {"name": "relay", "labels": {"app.kubernetes.io/managed-by": "Helm"}},
+			"spec": {"replicas": %d, "strategy": {"type": %q}, "selector": {"matchLabels": {"app": "relay"}}, "template": {
+				"metadata": {"labels": {"app": "relay"}, "annotations": {%s}},
+				"spec": {"containers": [{"name": "app", "image": "127.0.0.1:1/app", "command": ["/app"]}]}}}}`
+		const mode = `"podlease.io/mode": "worker"`
+		deployments := admin.AppsV1().Deployments(ns)
+		upgrade := func(replicas int, strategy, annotations string) error {
+			_, err := deployments.Patch(ctx, "relay", types.ApplyPatchType,
+				fmt.Appendf(nil, chart, replicas, strategy, annotations), metav1.PatchOptions{FieldManager: "helm"})
+			return err
+		}
+		Expect(upgrade(1, "RollingUpdate", "")).To(Succeed())
+		DeferCleanup(func(ctx SpecContext) error { return deployments.Delete(ctx, "relay", metav1.DeleteOptions{}) })
+		before := get(ctx, ns, "relay")
+		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/relay", "-o=json"))
+		Expect(plan.Steps).To(HaveExactElements(HaveField("Helm", HavePrefix("run this patch first")),
+			HaveField("Helm", ContainSubstring("helm template")), HaveField("Helm", HavePrefix("run this patch first"))))
+
+		Expect(upgrade(1, "Recreate", "")).To(MatchError(ContainSubstring("rollingUpdate")), "values alone")
+		plan.Steps[:1].apply(ctx)
+		Expect(upgrade(1, "Recreate", "")).To(Succeed())
+		Expect(upgrade(1, "Recreate", mode)).To(Succeed())
+		plan.Steps[2:].apply(ctx)
+		Expect(upgrade(2, "RollingUpdate", mode)).To(Succeed())
+
+		plan.WayBack.apply(ctx)
+		Expect(get(ctx, ns, "relay").Spec).To(Equal(before.Spec))
+		Expect(upgrade(1, "RollingUpdate", "")).To(Succeed(), "helm rollback")
+	}, SpecTimeout(timeout))
+
+	It("has no steps for a Deployment whose Pods an Argo Rollout runs", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "adopt-rollout")
+		createDeployment(ctx, ns, "orders", withCommand)
+		post := func(path, body string) error {
+			return admin.RESTClient().Post().AbsPath(path).SetHeader("Content-Type", "application/json").
+				Body([]byte(body)).Do(ctx).Error()
+		}
+		Expect(post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", `{
+			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+			"metadata": {"name": "rollouts.argoproj.io"},
+			"spec": {"group": "argoproj.io", "scope": "Namespaced", "names": {"kind": "Rollout", "plural": "rollouts"},
+				"versions": [{"name": "v1alpha1", "served": true, "storage": true,
+					"schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`)).
+			To(Succeed())
+		Eventually(post).WithArguments("/apis/argoproj.io/v1alpha1/namespaces/"+ns+"/rollouts", `{
+			"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": {"name": "canary"},
+			"spec": {"workloadRef": {"kind": "Deployment", "name": "orders"}}}`).WithTimeout(timeout).Should(Succeed())
+		r := podlease(ctx, "adopt", "-n", ns, "deployment/orders")
+		Expect(r.code).To(Equal(1))
+		Expect(r.stdout).To(ContainSubstring("Rollout canary runs the Pods"))
 	}, SpecTimeout(timeout))
 
 	It("reads the claim and the autoscaler of a worker, or says that it may not", func(ctx SpecContext) {
@@ -118,7 +179,7 @@ var _ = Describe("podlease adopt", func() {
 
 		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/consumer", "-o=json"))
 		Expect(plan.Warnings).To(ContainElement(ContainSubstring("ReadWriteOnce claim")))
-		plan.apply(ctx)
+		plan.Steps.apply(ctx)
 		Expect(get(ctx, ns, "consumer").Spec.Template.Spec.Affinity.PodAffinity).NotTo(BeNil())
 		Expect(autoscalers.Get(ctx, "consumer", metav1.GetOptions{})).To(HaveField("Spec.MaxReplicas", int32(2)))
 	}, SpecTimeout(timeout))

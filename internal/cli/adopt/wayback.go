@@ -1,0 +1,114 @@
+package adopt
+
+import (
+	"encoding/json"
+	"fmt"
+
+	jsonpatch "github.com/evanphx/json-patch/v5"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// planWayBack undoes the steps. Only now is it known what the workload was like without podlease.
+func (p *planner) planWayBack() {
+	back := func(text string, commands ...string) {
+		p.WayBack = append(p.WayBack, Step{Text: text, Commands: append([]string{}, commands...)})
+	}
+	if flag := p.ownElection(); flag != "" && p.stopsStandbys() {
+		back(fmt.Sprintf("Turn the app's own leader election on again (%s), and wait for the rollout.", flag))
+	}
+	const restore = "Restore the settings of today."
+	switch {
+	case p.shape.job != nil:
+		back("Remove the annotations from the manifest, and create the Job again when its Pods have ended.")
+	case p.shape.cronJob != nil, !p.stopsStandbys():
+		back(restore, p.undo()...)
+	default:
+		stop, start := p.stopAndStart(p.shape.replicas)
+		stops := []string{p.patch(p.workload(), stop), p.awaitPods("--for=delete")}
+		starts := []string{p.patch(p.workload(), start)}
+		if p.shape.deletesClaims() {
+			stops = append([]string{p.patch(p.workload(), whenScaled("Retain"))}, stops...)
+			starts = append(starts, p.patch(p.workload(), whenScaled("Delete")))
+		}
+		back("End all Pods. Without podlease, each Pod works, so none may start beside one of these.", stops...)
+		back(restore, p.undo()...)
+		back("Start again.", starts...)
+	}
+	if p.Mode == annotations.ModeAsk {
+		back("When the new Pods run, release code that does its task without asking.")
+	}
+	if a := p.autoscaler(); p.pinned > 0 && metav1.GetControllerOf(a) != nil {
+		owner := metav1.GetControllerOf(a)
+		back(fmt.Sprintf("Restore the least and the most replicas of %s %s.", owner.Kind, owner.Name))
+	} else if p.pinned > 0 {
+		limits := Tree{"minReplicas": a.Spec.MinReplicas, "maxReplicas": a.Spec.MaxReplicas}
+		back("Restore the autoscaler.", p.patch(autoscalerTarget(a), nest("spec", limits)))
+	}
+	if managedByHelm(p.Workload) {
+		back("Now restore the chart's values, or run helm rollback. Before these steps, a rollback to a revision " +
+			"without podlease would run the app twice, and Helm 4 might refuse its strategy.")
+	}
+}
+
+// undo returns the commands that restore the workload and the selectors of its Services. The names
+// of ports stay, because they also work without podlease.
+func (p *planner) undo() []string {
+	after := p.future[p.workload()]
+	var patch map[string]any
+	difference, err := jsonpatch.CreateMergePatch([]byte(compactJSON(after)), []byte(compactJSON(p.Workload)))
+	if err == nil {
+		err = json.Unmarshal(difference, &patch)
+	}
+	if err != nil {
+		p.block("adopt cannot undo its patches of %s: %v", p.workload(), err)
+		return nil
+	}
+	unstructured.RemoveNestedField(patch, "spec", "template", "spec", "containers")
+	unstructured.RemoveNestedField(patch, "spec", "template", "spec", "initContainers")
+	unstructured.RemoveNestedField(patch, "spec", "replicas")
+	exact := Tree{} // null for all annotations would also remove later ones of the user
+	for key := range p.Annotations {
+		if exact[key] = nil; p.today.Template.Annotations[key] != "" {
+			exact[key] = p.today.Template.Annotations[key]
+		}
+	}
+	overlay(patch, nest(p.today.Path.Child("metadata", "annotations").String(), exact))
+	if _, changed, _ := unstructured.NestedFieldNoCopy(patch, "spec", "strategy"); changed {
+		unstructured.RemoveNestedField(patch, "spec", "strategy")
+		overlay(patch, nest("spec.strategy", p.strategyOfToday()))
+	}
+	commands := []string{p.patch(p.workload(), patch)}
+	for _, s := range p.services {
+		if p.stopsStandbys() && !p.shape.batch() && p.reachesStandbys(s) {
+			commands = append(commands, p.patch(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))
+		}
+	}
+	return commands
+}
+
+// overlay writes the leaves of a tree into a patch.
+func overlay(patch map[string]any, tree Tree) {
+	for key, value := range tree {
+		branch, isBranch := value.(Tree)
+		if below, exists := patch[key].(map[string]any); exists && isBranch {
+			overlay(below, branch)
+		} else {
+			patch[key] = value
+		}
+	}
+}
+
+// strategyOfToday names each field, because the API server adds limits to a RollingUpdate.
+func (p *planner) strategyOfToday() Tree {
+	if p.shape.recreates() {
+		return recreate()
+	}
+	limits := Tree{"maxSurge": nil, "maxUnavailable": nil}
+	if today := p.shape.deployment.Strategy.RollingUpdate; today != nil {
+		limits = Tree{"maxSurge": today.MaxSurge, "maxUnavailable": today.MaxUnavailable}
+	}
+	return Tree{"type": "RollingUpdate", "rollingUpdate": limits}
+}
