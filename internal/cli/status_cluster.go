@@ -16,7 +16,7 @@ import (
 // clusterReport has the state of the locks, from the sidecars and the Pods.
 type clusterReport struct {
 	Locks []cluster.Lock `json:"locks"`
-	// Notes tell users which information is missing, and which locks have no effect.
+	// Notes tell users which information is missing, and which locks have no effect or no fail-over.
 	Notes []string `json:"notes,omitempty"`
 }
 
@@ -33,6 +33,9 @@ func fromCluster(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, n
 	}
 	for _, finding := range k.Unobeyed(ctx, candidates, answers) {
 		r.Notes = append(r.Notes, finding.String())
+	}
+	for _, shared := range cluster.SharedMachines(candidates) {
+		r.Notes = append(r.Notes, shared.Found()+": "+shared.Advice())
 	}
 	if len(candidates) == 0 {
 		r.Notes = append(r.Notes, "no Pod has podlease's sidecar here: choose another namespace with "+

@@ -464,6 +464,18 @@ var _ = Describe("Redis Pods on one node", Serial, func() {
 	})
 })
 
+var _ = Describe("A holder with all its standbys on its machine", Serial, func() {
+	It("is reported, with the command that moves one", func(ctx SpecContext) {
+		ns := namespace(ctx)
+		holder, standby := readyForwarder(ctx, ns, ns, "holder"), readyForwarder(ctx, ns, ns, "standby")
+		activate(ctx, holder, 1)
+		stopReplicas()
+		startReplicas(ctx) // a new controller checks the Pods immediately
+		Eventually(eventsOf(ctx, holder)).Should(ContainElement(And(HavePrefix("StandbysShareMachine: "),
+			ContainSubstring("kubectl delete pod --namespace "+ns+" "+standby.Name))))
+	})
+})
+
 var _ = Describe("While the controller is down", Serial, Ordered, func() {
 	It("the API server refuses only Pods with the sidecar, and admits them afterwards", func(ctx SpecContext) {
 		ns := namespace(ctx)

@@ -3,7 +3,10 @@ package adopt
 import (
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/controller/review"
 )
 
 // canShareMachine reports whether a second Pod could start if it had to run beside the first one.
@@ -12,27 +15,60 @@ func (p *planner) canShareMachine() bool {
 	hasHostPort := func(c corev1.Container) bool {
 		return slices.ContainsFunc(c.Ports, func(port corev1.ContainerPort) bool { return port.HostPort != 0 })
 	}
-	repels := func(t corev1.PodAffinityTerm) bool { return p.today.SelectedBy(t.LabelSelector) }
 	mustSpread := func(c corev1.TopologySpreadConstraint) bool { return c.WhenUnsatisfiable != corev1.ScheduleAnyway }
 	return p.shape.daemonSet == nil &&
 		!slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), hasHostPort) &&
-		!slices.ContainsFunc(spec.TopologySpreadConstraints, mustSpread) &&
-		(spec.Affinity == nil || spec.Affinity.PodAntiAffinity == nil ||
-			!slices.ContainsFunc(spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution, repels))
+		!slices.ContainsFunc(spec.TopologySpreadConstraints, mustSpread) && !p.repelsItself()
 }
 
 // placement returns fields of the Pod's spec that say where standbys run, and a sentence about them.
 // They come with the annotations, because a later change would be another rollout. A merge patch
 // replaces a list, so each list begins with today's entries.
 func (p *planner) placement() (spec Tree, text string) {
-	if !p.addsAffinity {
-		return nil, ""
+	switch {
+	case p.addsAffinity:
+		return p.affinity(), " The Pod affinity keeps all Pods on the machine that has the volume."
+	case p.lacksSpread():
+		return p.spread(), " The spread constraint puts a standby on another machine if it can."
 	}
+	return nil, ""
+}
+
+func (p *planner) affinity() Tree {
 	var terms []corev1.PodAffinityTerm
 	if a := p.today.Pod.Spec.Affinity; a != nil && a.PodAffinity != nil {
 		terms = slices.Clone(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
 	}
 	terms = append(terms, corev1.PodAffinityTerm{TopologyKey: corev1.LabelHostname, LabelSelector: p.today.Selector})
-	return nest("affinity.podAffinity", Tree{"requiredDuringSchedulingIgnoredDuringExecution": terms}),
-		" The Pod affinity keeps all Pods on the machine that has the volume."
+	return nest("affinity.podAffinity", Tree{"requiredDuringSchedulingIgnoredDuringExecution": terms})
+}
+
+// lacksSpread is false if the user has already said how the Pods relate to one another.
+func (p *planner) lacksSpread() bool {
+	spec := p.today.Pod.Spec
+	byMachine := func(c corev1.TopologySpreadConstraint) bool { return c.TopologyKey == corev1.LabelHostname }
+	return !p.usesPodlease() && !p.shape.batch() && p.finalReplicas() > 1 && !p.today.OnOneMachine() &&
+		!slices.ContainsFunc(spec.TopologySpreadConstraints, byMachine) && !p.repelsItself() &&
+		!slices.ContainsFunc(p.open, harms(review.NeedsAffinity, review.MayNotMount))
+}
+
+// spread leaves no Pod Pending. It counts only the Pods of one revision, or else the old Pods of a
+// rollout would push all new ones to the same machine.
+func (p *planner) spread() Tree {
+	added := corev1.TopologySpreadConstraint{
+		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
+		LabelSelector: p.today.Selector,
+	}
+	if p.shape.deployment != nil {
+		added.MatchLabelKeys = []string{appsv1.DefaultDeploymentUniqueLabelKey}
+	}
+	return Tree{"topologySpreadConstraints": append(slices.Clone(p.today.Pod.Spec.TopologySpreadConstraints), added)}
+}
+
+// repelsItself reports whether a required anti-affinity keeps the Pods apart.
+func (p *planner) repelsItself() bool {
+	a := p.today.Pod.Spec.Affinity
+	return a != nil && a.PodAntiAffinity != nil &&
+		slices.ContainsFunc(a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution,
+			func(t corev1.PodAffinityTerm) bool { return p.today.SelectedBy(t.LabelSelector) })
 }

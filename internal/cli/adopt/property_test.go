@@ -227,6 +227,8 @@ func TestNoReplicaBesideAnUnknownPartAndNoStandbyThatClientsReachInVain(t *testi
 				fail("a second Pod can start beside %v", risks)
 			case added && once && now.Template.Spec.Affinity == nil:
 				fail("a standby may be on another machine than its volume")
+			case added && once == (len(now.Template.Spec.TopologySpreadConstraints) > 0):
+				fail("want a spread constraint unless the Pods must share a machine")
 			case added && now.inVain() != "":
 				fail("%s reaches the new standby", now.inVain())
 			}

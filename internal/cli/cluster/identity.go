@@ -2,9 +2,9 @@ package cluster
 
 import (
 	"path"
-	"strings"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // IsActive reports what the sidecar has answered, or else what the role label says.
@@ -27,6 +27,4 @@ func (c Candidate) HasIdentity(identity string, a Answer) bool {
 }
 
 // MayShareLock reports whether the Pod is set up for candidates in other clusters or namespaces.
-func (c Candidate) MayShareLock() bool {
-	return c.flag("cluster-name") != "" || strings.HasPrefix(c.Lock, annotations.SharedLocks)
-}
+func (c Candidate) MayShareLock() bool { return podview.MayShareLock(c.Pod) }

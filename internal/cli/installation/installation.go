@@ -42,6 +42,7 @@ const (
 	sidecarDoesNotAnswer    = "sidecar-does-not-answer"
 	sidecarDoesNotRun       = "sidecar-does-not-run"
 	sidecarMissing          = "sidecar-missing"
+	standbysShareMachine    = "standbys-share-machine"
 	versionsDiffer          = "versions-differ"
 	webhookCallFailed       = "webhook-call-failed"
 	webhookMissing          = "webhook-missing"
@@ -57,7 +58,7 @@ func Problems() []string {
 		redisPodsShareNode, redisQuorumLost, rightsMissing, rolloutHangs, secretMissing, serviceSelectsNoPod,
 		sidecarDoesNotAnswer, sidecarDoesNotRun, sidecarMissing, versionsDiffer, webhookCallFailed,
 		webhookMissing, webhookWithoutEndpoints, wrongRoleLabel, serviceHasNoEndpoint, workloadWarning, lockStillPaused,
-		peerPortClosed, leaseNotObeyed,
+		peerPortClosed, leaseNotObeyed, standbysShareMachine,
 	}
 }
 
@@ -109,6 +110,7 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 	e.check(ctx, "rights", e.rights)
 	e.check(ctx, "node lists", e.nodeLists)
 	e.check(ctx, "placement", e.placement)
+	e.check(ctx, "standbys", e.standbys)
 	e.check(ctx, "versions", e.versions)
 	return e.diagnosis, nil
 }

@@ -108,6 +108,15 @@ func (e *examination) placement(context.Context) (fit string, err error) {
 	return fmt.Sprintf("%d Redis Pods, each on a Kubernetes node of its own", len(redis)), nil
 }
 
+// standbys does not change the exit code, because a cluster may have one machine, and a Pod affinity
+// may be on purpose.
+func (e *examination) standbys(context.Context) (fit string, err error) {
+	for _, shared := range cluster.SharedMachines(e.candidates) {
+		e.report(standbysShareMachine, survey.Fit, shared.Advice(), "%s", shared.Found())
+	}
+	return "", nil
+}
+
 // versions compares the versions of the controller, the sidecars and this program.
 func (e *examination) versions(context.Context) (fit string, err error) {
 	counts := map[string]int{} // the keys are texts such as "the controller 1.2.3"

@@ -226,6 +226,7 @@ func (a *app) addControllers() error {
 	lists.Register(metrics.Registry)
 	placement := &audits.Placement{Live: a.live, Namespace: a.Namespace, Events: events,
 		Log: a.log.WithName("placement")}
+	standbys := &audits.Standbys{Cached: c, RoleLabel: role, Events: events, Log: a.log.WithName("standbys")}
 	deadMachines := &machines.Controller{Cached: c, Live: a.live, RoleLabel: role, Events: events,
 		Log: a.log.WithName("machines")}
 	return errors.Join(
@@ -240,5 +241,6 @@ func (a *app) addControllers() error {
 		a.manager.Add(missing),
 		a.manager.Add(lists),
 		a.manager.Add(placement),
+		a.manager.Add(standbys),
 	)
 }

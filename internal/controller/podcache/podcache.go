@@ -143,7 +143,7 @@ func trimProbe(p *corev1.Probe) *corev1.Probe {
 
 // trimArgs keeps the flags of the sidecar that the controllers read.
 func trimArgs(args []string) (kept []string) {
-	for _, flag := range []string{"--redis=", "--priority=", "--lock=", "--key-prefix=", "--ttl="} {
+	for _, flag := range []string{"--redis=", "--priority=", "--lock=", "--key-prefix=", "--ttl=", "--cluster-name="} {
 		if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, flag) }); i >= 0 {
 			kept = append(kept, short(args[i], longestOf(flag)))
 		}

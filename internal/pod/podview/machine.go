@@ -1,0 +1,63 @@
+package podview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// SharedMachine is a holder whose standbys all run on its machine.
+type SharedMachine struct {
+	Holder *corev1.Pod
+	// Standby is the first of them by name.
+	Standby *corev1.Pod
+}
+
+// FindSharedMachine looks at the Pods of one lock. It reports false without a standby, because the
+// user knows that, and if a standby may run in another cluster or namespace. A Pod that still starts
+// on another machine counts as a standby.
+func FindSharedMachine(pods []*corev1.Pod, roleLabel string) (s SharedMachine, found bool) {
+	pods = slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool {
+		return p.Spec.NodeName == "" || p.DeletionTimestamp != nil || Finished(p) ||
+			p.Annotations[annotations.Paused] == annotations.True || p.Annotations[annotations.Copy] == annotations.CopyStandby
+	})
+	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) })
+	for _, p := range pods {
+		switch {
+		case p.Spec.NodeName != pods[0].Spec.NodeName, MayShareLock(p), isOfJob(p):
+			return SharedMachine{}, false
+		case p.Labels[roleLabel] == annotations.RoleActive:
+			s.Holder = p
+		case s.Standby == nil:
+			s.Standby = p
+		}
+	}
+	return s, s.Holder != nil && s.Standby != nil
+}
+
+func isOfJob(pod *corev1.Pod) bool {
+	owner := Owner(pod)
+	return owner != nil && IsKind(owner, "batch", "Job")
+}
+
+// MayShareLock reports whether the Pod is set up for candidates in other clusters or namespaces.
+func MayShareLock(pod *corev1.Pod) bool {
+	return Flag(pod, "cluster-name") != "" || strings.HasPrefix(Flag(pod, "lock"), annotations.SharedLocks) ||
+		strings.HasPrefix(pod.Annotations[annotations.Lock], annotations.SharedLocks)
+}
+
+// Found says what is wrong.
+func (s SharedMachine) Found() string {
+	return fmt.Sprintf("the active Pod %s/%s and all its standbys run on the same machine, %s, "+
+		"so no Pod takes over if it fails", s.Holder.Namespace, s.Holder.Name, s.Holder.Spec.NodeName)
+}
+
+// Advice says what to do.
+func (s SharedMachine) Advice() string {
+	return fmt.Sprintf("unless a volume ties the Pods to it, give them a spread constraint, and when another machine "+
+		"can take Pods, run kubectl delete pod --namespace %s %s", s.Standby.Namespace, s.Standby.Name)
+}
