@@ -58,7 +58,7 @@ type Plan struct {
 	Mode         string        `json:"mode"`
 	Why          string        `json:"why"`
 	Alternatives []Alternative `json:"alternatives"`
-	// Gain is empty for a Job, a CronJob, 0 replicas, and a plan that adds no mode or has blockers.
+	// Gain is empty for a Job, a CronJob, 0 replicas, a plan with blockers, and one with only checks.
 	Gain     Gain   `json:"gain"`
 	GainText string `json:"gainText"`
 	Parts    []Part `json:"parts"`
@@ -109,7 +109,7 @@ func Decide(facts Facts, wish Wish) Plan {
 	p.chooseCommand()
 	p.Patch = p.annotationPatch()
 	if p.usesPodlease() {
-		p.completeAnnotations()
+		p.complete()
 	} else {
 		p.checkShape()
 		p.weighParts()
@@ -125,10 +125,14 @@ func Decide(facts Facts, wish Wish) Plan {
 	return p.Plan
 }
 
-// completeAnnotations is for a workload that already uses podlease.
-func (p *planner) completeAnnotations() {
+// complete is for a workload that already uses podlease.
+func (p *planner) complete() {
 	if len(p.Annotations) > 0 {
-		p.annotate("Add the annotations.")
+		p.step("Add the annotations.", p.merge(p.workload(), p.Patch))
+	}
+	if len(p.wish.Accept) > 0 {
+		p.addStandbyLater()
+		return
 	}
 	p.Warnings = append(p.Warnings, podplan.Texts(p.today.PartFindings(p.claims()))...)
 }

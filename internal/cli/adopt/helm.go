@@ -19,7 +19,7 @@ func managedByHelm(o metav1.Object) bool {
 const (
 	// Server-side apply cannot remove the limits that the API server has added, and it refuses to
 	// change a field that kubectl has set.
-	helmStrategy = "run this patch first, and then set the same in the values. Helm 4 cannot change the strategy."
+	helmStrategy = "run this patch first, and then set the same in the values. Helm 4 may refuse a new strategy."
 	helmService  = "if the chart has no value for this, use a post-renderer, or add no standby. An upgrade may undo " +
 		"a patch, and standbys would then refuse clients."
 )

@@ -47,7 +47,7 @@ func (p *planner) affinity() Tree {
 func (p *planner) lacksSpread() bool {
 	spec := p.today.Pod.Spec
 	byMachine := func(c corev1.TopologySpreadConstraint) bool { return c.TopologyKey == corev1.LabelHostname }
-	return !p.usesPodlease() && !p.shape.batch() && p.finalReplicas() > 1 && !p.today.OnOneMachine() &&
+	return !p.shape.batch() && p.finalReplicas() > 1 && !p.today.OnOneMachine() &&
 		!slices.ContainsFunc(spec.TopologySpreadConstraints, byMachine) && !p.repelsItself() &&
 		!slices.ContainsFunc(p.open, harms(review.NeedsAffinity, review.MayNotMount))
 }

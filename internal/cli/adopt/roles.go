@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -38,6 +39,11 @@ func (p *planner) reachesStandbys(s *corev1.Service) bool {
 		return false
 	}
 	forwarded := func(l link) bool {
+		if p.usesPodlease() {
+			return l.forwardable() && slices.ContainsFunc(p.today.Routes, func(r podplan.Route) bool {
+				return r.Name == l.port().TargetPort.StrVal || r.Listen == l.number
+			})
+		}
 		return p.reach == byForwarder && l.forwardable() && !p.forMetrics(l)
 	}
 	links := p.linksOf(s)

@@ -109,6 +109,27 @@ func (p *planner) finalReplicas() int32 {
 	return p.shape.replicas
 }
 
+// addStandbyLater is for a user who has followed the steps, and accepts the parts only now.
+func (p *planner) addStandbyLater() {
+	p.weighParts()
+	if p.finalReplicas() > p.shape.replicas {
+		p.clients = p.findClients()
+		for _, s := range p.services {
+			if p.reachesStandbys(s) {
+				p.block("Service %s would send clients to a standby: let its targetPort name a forwarded port, "+
+					"or let it select %s: %s", s.Name, annotations.Role, annotations.RoleActive)
+			}
+		}
+		if spec, about := p.placement(); spec != nil {
+			p.step("Say where the Pods run, and wait for the rollout."+about,
+				p.merge(p.workload(), nest("spec.template.spec", spec)), p.awaitRollout())
+		}
+		p.addStandbys(p.shape.replicas, false)
+		p.closeTrialGap()
+	}
+	p.sayGain()
+}
+
 // sayGain looks at the workload as the steps leave it.
 func (p *planner) sayGain() {
 	w, _ := p.afterSteps()

@@ -76,7 +76,7 @@ func (p *planner) undo() []string {
 		}
 	}
 	overlay(patch, nest(p.today.Path.Child("metadata", "annotations").String(), exact))
-	if _, changed, _ := unstructured.NestedFieldNoCopy(patch, "spec", "strategy"); changed {
+	if p.shape.deployment != nil { // also if the steps keep it, because a later standby changes it
 		unstructured.RemoveNestedField(patch, "spec", "strategy")
 		overlay(patch, nest("spec.strategy", p.strategyOfToday()))
 	}
