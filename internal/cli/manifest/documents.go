@@ -13,7 +13,7 @@ import (
 )
 
 // preamble matches what helm template writes before a document.
-var preamble = regexp.MustCompile(`^(\s|---|#.*)*`)
+var preamble = regexp.MustCompile(`^(\s|---|#[^\r\n]*)*`)
 
 // values returns the objects of one document as JSON. Like kubectl, it reads JSON objects as long
 // as there are any, and the rest as YAML.

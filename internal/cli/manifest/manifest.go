@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -90,9 +91,9 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 		if other := foreign(kind, value); other != nil {
 			r.objects = append(r.objects, other)
 		}
-		return nil
+		return checkKind(kind)
 	}
-	if err := json.Unmarshal(value, object); err != nil {
+	if err := unmarshal(value, object); err != nil {
 		return fmt.Errorf("%s: %w", kind.Kind, err)
 	}
 	if scaled, ok := object.(*scaledObject); ok {
@@ -107,6 +108,30 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	}
 	r.objects = append(r.objects, object)
 	return nil
+}
+
+var kindName = regexp.MustCompile(`^[A-Z][A-Za-z0-9]*$`)
+
+// checkKind refuses a kind that no cluster has, because the user may have meant a Service.
+func checkKind(kind metav1.TypeMeta) error {
+	if kind.APIVersion != "" && (!kindName.MatchString(kind.Kind) || strings.EqualFold(kind.Kind, "Service") &&
+		kind.APIVersion == "v1") {
+		return fmt.Errorf("kind is %q: want the name of a kind, such as Service or Deployment", kind.Kind)
+	}
+	return nil
+}
+
+// unmarshal takes 8080.0 for an integer, as kubectl does.
+func unmarshal(value []byte, object metav1.Object) error {
+	var untyped map[string]any
+	if err := json.Unmarshal(value, &untyped); err != nil {
+		return err
+	}
+	value, err := json.Marshal(untyped)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(value, object)
 }
 
 func (r *reader) decodeList(value []byte, items metav1.TypeMeta, lists int) error {

@@ -38,7 +38,8 @@ func TestReadFindsBothObjectsInEachFormOfKubectl(t *testing.T) {
 		"JSON and then YAML":    jsonDeployment + "\n" + yamlService,
 		"escapes of JSON":       strings.Replace(jsonDeployment, `"a"`, `"a", "uid": "\/\ud83d\ude80"`, 1) + jsonService,
 		"lists in lists":        inLists(10, jsonDeployment+","+jsonService),
-		"a list of the API":     jsonDeployment + `{"apiVersion":"v1","kind":"ServiceList","items":[{"metadata":{"name":"b"}}]}`,
+		"a list of the API":     jsonDeployment + `{"kind":"ServiceList","items":[{"metadata":{"name":"b"}}]}`,
+		"a number with a point": jsonDeployment + `{"kind":"Service","metadata":{"name":"b","generation":1.0}}`,
 		"an alias":              yamlDeployment + "---\nname: &n b\nkind: Service\nmetadata: {name: *n}",
 		"a label that repeats":  yamlDeployment + "---\nkind: Service\nmetadata: {name: b, labels: {x: a, x: b}}",
 		"the end of a document": yamlDeployment + "...\n---\n" + yamlService + "...\n",
@@ -54,6 +55,8 @@ func TestReadRefusesWhatWouldLoseAnObjectOrExhaustTheMemory(t *testing.T) {
 	aliases := "a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 9) + "]\n"
 	for name, tc := range map[string]struct{ text, want string }{
 		"joined files":              {yamlService + yamlDeployment, "line 5 repeats the key kind: want a line ---"},
+		"no kind":                   {"apiVersion: v1\nmetadata: {name: a}", `kind is ""`},
+		"a kind in capitals":        {"apiVersion: v1\nkind: SERVICE", `kind is "SERVICE"`},
 		"joined mappings":           {"{kind: Service}\n{kind: Job}", "want a line ---"},
 		"JSON that ends early":      {jsonDeployment + jsonService[:30], "document 1"},
 		"aliases of all documents":  {aliases + "---\n" + aliases, "document 2: the aliases repeat too much"},
