@@ -29,7 +29,8 @@ type piece struct {
 
 func pieces() []piece {
 	claim := func(part, name, mode string) piece {
-		return piece{part: part, claim: mode, volume: fmt.Sprintf("{name: %s, persistentVolumeClaim: {claimName: %[1]s}}", name)}
+		volume := fmt.Sprintf("{name: %s, persistentVolumeClaim: {claimName: %[1]s}}", name)
+		return piece{part: part, claim: mode, volume: volume}
 	}
 	return []piece{
 		{volume: "{name: settings, configMap: {name: a}}"},

@@ -71,8 +71,8 @@ func (p *planner) weighParts() {
 			"if one Pod can do the work of all, give --mode %s", p.Mode)
 	}
 	p.open = slices.DeleteFunc(slices.Clone(p.parts), p.accepts)
-	if len(p.open) > 0 && !slices.ContainsFunc(p.open, func(o review.Part) bool { return o.Harm != review.NeedsAffinity }) &&
-		p.canShareMachine() {
+	needsMore := func(part review.Part) bool { return part.Harm != review.NeedsAffinity }
+	if len(p.open) > 0 && !slices.ContainsFunc(p.open, needsMore) && p.canShareMachine() {
 		p.open, p.addsAffinity = nil, true
 	}
 	for _, part := range p.parts {

@@ -212,7 +212,8 @@ func (p *planner) restart() int32 {
 		how = "Select no Kubernetes node"
 	}
 	if p.shape.deletesClaims() {
-		p.step("Keep the volumes. With today's policy, the next step would delete them.", p.merge(p.workload(), whenScaled("Retain")))
+		p.step("Keep the volumes. With today's policy, the next step would delete them.",
+			p.merge(p.workload(), whenScaled("Retain")))
 	}
 	p.step(how+", and wait. An old Pod obeys no lease, so it must end before a new one starts.",
 		p.merge(p.workload(), stop), p.awaitPods("--for=delete"))

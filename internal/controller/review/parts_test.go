@@ -16,6 +16,7 @@ import (
 func TestPartsDependOnWhereThePodsRun(t *testing.T) {
 	const (
 		volumes  = "volumes: [{name: a, hostPath: {path: /srv}}, {name: b, persistentVolumeClaim: {claimName: b}}]\n"
+		hooks    = "containers: [{name: app, lifecycle: {postStart: {httpGet: {}}, preStop: {exec: {command: [leave]}}}}]"
 		affinity = "affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: "
 	)
 	for spec, want := range map[string]string{
@@ -24,9 +25,9 @@ func TestPartsDependOnWhereThePodsRun(t *testing.T) {
 		volumes + affinity + "kubernetes.io/hostname, labelSelector: {matchLabels: {a: b}}}]}}": "",
 		volumes + affinity + "kubernetes.io/hostname, labelSelector: {matchLabels: {a: c}}}]}}": "volume/a volume/b",
 		volumes + affinity + "zone, labelSelector: {matchLabels: {a: b}}}]}}":                   "volume/a volume/b",
-		"{hostname: a, subdomain: b, hostPID: true, hostIPC: true}":                             "address/hostname device/host",
-		"containers: [{name: app, lifecycle: {postStart: {httpGet: {port: 1}}, preStop: {exec: {command: [leave]}}}}]": "" +
-			"hook/postStart hook/preStop",
+
+		"{hostname: a, subdomain: b, hostPID: true, hostIPC: true}": "address/hostname device/host",
+		hooks: "hook/postStart hook/preStop",
 	} {
 		d := deployment(2, nil, "mode", "worker")
 		d.Spec.Template.Labels = map[string]string{"a": "b"}
@@ -59,7 +60,8 @@ func TestApplyWarnsAboutAPartOnlyIfAPodCanStandBy(t *testing.T) {
 		d := deployment(tc.replicas, nil, "mode", tc.mode)
 		d.Spec.Strategy.Type, d.Spec.Template.Spec.InitContainers = tc.strategy, []corev1.Container{{Name: "migrate"}}
 		r := check(t, d)
-		if warns := strings.Contains(strings.Join(r.Hints, ""), "container/migrate: "); warns != tc.warns || r.Refusal != nil {
+		warns := strings.Contains(strings.Join(r.Hints, ""), "container/migrate: ")
+		if warns != tc.warns || r.Refusal != nil {
 			t.Errorf("%+v: hints %q, refusal %v", tc, r.Hints, r.Refusal)
 		}
 	}
