@@ -27,7 +27,6 @@ type command struct {
 	stopSignal int           // how often its own process has got SIGTERM
 	exitedAt   time.Duration // its own process
 	unheardAt  time.Duration // the last time at which the sidecar could not hear of it, or could not renew
-	guardedAt  time.Duration // since then, a guard has been able to stop it
 }
 
 func (k *keeper) startCommand() *command {

@@ -24,13 +24,18 @@ func (p *pod) undisturbed(since time.Duration) bool {
 	return !frozen && p.cutOff+p.slow+p.refuses == 0 && p.disturbedAt < since-p.times.TTL
 }
 
+// watch reports whether neither the keeper nor its guard runs. The keeper may be about to start the
+// command, so that counts before the start too.
+func (k *keeper) watch() (unguarded bool) {
+	if unguarded = !k.runs() && !k.guard.runs(); unguarded {
+		k.guardedAt = k.now + reaction
+	}
+	return unguarded
+}
+
 // watch notes which limits of docs/guarantees.md apply to a command.
 func (c *command) watch() {
-	k := c.keeper
-	unguarded := !k.runs() && !k.guard.runs()
-	if unguarded {
-		c.guardedAt = c.now + reaction
-	}
+	unguarded := c.keeper.watch()
 	// The lease stays only while the sidecar can hear of the command, and can renew.
 	l := c.lease
 	kept := c.sidecar.runs() && l != nil && c.sidecar.lease == l && l.renews && (c.now < l.heldTill || l.released)
@@ -42,12 +47,14 @@ func (c *command) watch() {
 // excused reports whether podlease exec cannot kill the command.
 func (c *command) excused() bool {
 	unheard := c.unheardAt > c.exitedAt-permits.Patience(c.times.TTL)
-	return c.now < c.guardedAt || c.unkillable && !c.main && unheard
+	return c.now < c.keeper.guardedAt || c.unkillable && !c.main && unheard
 }
 
 // acts reports whether the Pod acts, and whether a limit of the guarantees covers that.
 func (p *pod) acts() (acts, excused bool) {
-	excused = true
+	if excused = true; p.keeper != nil {
+		p.keeper.watch()
+	}
 	p.commands = slices.DeleteFunc(p.commands, func(c *command) bool { return !c.lives() })
 	for _, c := range p.commands {
 		if c.watch(); c.acts() {

@@ -2,6 +2,7 @@ package podsim_test
 
 import (
 	"syscall"
+	"time"
 
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
@@ -26,6 +27,8 @@ type keeper struct {
 	orders  []stopping.Order // unread
 	status  status
 	command *command // nil before its start
+
+	guardedAt time.Duration // since then, it or its guard has been able to stop the command
 }
 
 func (g *guardProcess) startKeeper(first stopping.Order) *keeper {

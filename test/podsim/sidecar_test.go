@@ -63,6 +63,8 @@ func (c *sidecar) step(e candidate.Event) election.Leadership {
 	c.apply(e)
 	if active && c.machine.Phase() != candidate.Active {
 		c.noteEnd(e)
+	} else if c.machine.Phase() == candidate.Active {
+		c.plannedAt = 0 // a resume may come before podlease exec has heard of the drain
 	}
 	if c.remaining() == 0 && c.machine.Holding() {
 		c.apply(candidate.Event{Kind: candidate.LeaseLost, Reason: "lost"})

@@ -838,3 +838,17 @@ func TestCommandThatTheKeeperHasStoppedHasNotSucceeded(t *testing.T) {
 		s.wantExit(exit.Lost, "lost")
 	})
 }
+
+func TestASlowRequestDoesNotShortenThePermit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFixture(t)
+		f := s.activate("one")
+		slow := active("one")
+		advance(2 * budget) // the request takes that long, and the candidate has not renewed its lease
+		slow.ValidFor -= 2 * budget
+		s.deliver(slow)
+		advance(time.Minute)
+		f.wantAt(syscall.SIGTERM, valid)
+		f.wantAt(syscall.SIGKILL, valid+killIn)
+	})
+}

@@ -160,18 +160,15 @@ func (m *Machine) stopBudgetBegins() time.Duration {
 	return m.now
 }
 
-// extend moves the end of the term after a reply "active".
+// extend moves the end of the term after a reply "active". It never moves it back: the reply to a
+// slow request proves less than an earlier one, which still holds.
 func (c *command) extend(a Reply) {
-	if a.Sent >= c.confirmed {
-		c.permit.Ends, c.permit.Budget = a.Sent+a.ValidFor, max(a.StopBudget, 0)
-		c.extendDeadline(a.Sent, a.ValidFor)
-	}
+	c.permit.Ends, c.permit.Budget = max(c.permit.Ends, a.Sent+a.ValidFor), max(a.StopBudget, 0)
+	c.extendDeadline(a.Sent, a.ValidFor)
 }
 
 func (c *command) extendDeadline(sent, heldFor time.Duration) {
-	if sent >= c.confirmed {
-		c.confirmed, c.permit.Deadline = sent, sent+heldFor+c.permit.Budget
-	}
+	c.confirmed, c.permit.Deadline = max(c.confirmed, sent), max(c.permit.Deadline, sent+heldFor+c.permit.Budget)
 }
 
 // endTerm ends the term, unless it has ended.
