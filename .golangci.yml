@@ -84,7 +84,10 @@ linters:
         pauses:
           list-mode: strict
           files: ["**/internal/pod/pauses/*.go", "!$test"]
-          allow: [$gostd, github.com/podlease/podlease/internal/pod/annotations$]
+          allow:
+            - $gostd
+            - github.com/podlease/podlease/internal/pod/annotations$
+            - github.com/podlease/podlease/internal/pod/podview$
         exit:
           list-mode: strict
           files: ["**/internal/cmdline/exit/*.go", "!$test"]

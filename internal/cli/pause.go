@@ -115,12 +115,18 @@ func (t *tool) setPaused(
 	ctx context.Context, k *cluster.Cluster, candidates []cluster.Candidate, value, result string,
 ) error {
 	for _, c := range candidates {
-		err := k.Annotate(ctx, c, annotations.Paused, value)
+		reasons := pauses.ReasonsOf(c.Annotations)
+		err := k.Annotate(ctx, c, reasons.OwnKey(), value)
 		if apierrors.IsNotFound(err) { // the other Pods still need the change
 			continue
 		}
 		if err != nil {
 			return err
+		}
+		if reasons.Conflict != "" {
+			fmt.Fprintf(t.Stdout, "pod %s stays paused, because Pod %q has other Redis nodes: run %s doctor\n",
+				c.ID(), reasons.Conflict, t.name)
+			continue
 		}
 		fmt.Fprintf(t.Stdout, "pod %s %s\n", c.ID(), result)
 	}

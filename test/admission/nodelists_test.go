@@ -108,7 +108,7 @@ var _ = Describe("A change of podlease.io/quorum", func() {
 			g.Expect(objects.List(ctx, &list, client.InNamespace(ns))).To(Succeed())
 			paused, running = nil, nil
 			for _, p := range list.Items {
-				if p.Annotations["podlease.io/paused"] == "true" {
+				if p.Annotations["podlease.io/conflict"] != "" {
 					paused = append(paused, &p)
 				} else {
 					running = append(running, &p)
@@ -120,13 +120,13 @@ var _ = Describe("A change of podlease.io/quorum", func() {
 		Eventually(eventsOf(ctx, paused[0])).Should(ContainElement(And(
 			HavePrefix("NodeListConflict: "), ContainSubstring(running[0].Name))))
 
-		By("pausing it again after a user has resumed it")
-		const resume = `{"metadata":{"annotations":{"podlease.io/paused":"false"}}}`
-		Expect(patchStatus(ctx, admin, paused[0], resume)).To(Succeed())
+		By("pausing it again after a user has removed the reason, and keeping the user's own pause")
+		const edit = `{"metadata":{"annotations":{"podlease.io/conflict":null,"podlease.io/paused":"true"}}}`
+		Expect(patchStatus(ctx, admin, paused[0], edit)).To(Succeed())
 		Eventually(look).Should(HaveLen(1))
 
 		Expect(objects.Delete(ctx, running[0], client.GracePeriodSeconds(0))).To(Succeed())
 		Eventually(look).Should(BeEmpty())
-		Expect(running[0].Annotations).NotTo(HaveKey("podlease.io/conflict"))
+		Expect(running[0].Annotations).To(HaveKeyWithValue("podlease.io/paused", "true"))
 	})
 })

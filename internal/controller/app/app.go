@@ -62,7 +62,7 @@ type app struct {
 	live       client.Client
 	keeper     *certificates.Keeper
 	namespaces *tenants.Namespaces
-	pauses     *roles.Pauses
+	pauses     roles.Pauses
 	caches     []kindCache
 	draining   atomic.Bool
 }
@@ -201,23 +201,16 @@ func (a *app) kubernetesMinor() (int, error) {
 	return minor, nil
 }
 
-func (a *app) addPauses() error {
-	records, err := a.cacheOf(&corev1.ConfigMap{}, "", pauses.ConfigMap, roles.TrimPauses)
-	if err != nil {
-		return err
-	}
-	a.pauses = &roles.Pauses{
-		Client: a.manager.GetClient(), Records: records, RoleLabel: a.File.RoleLabel, Log: a.log.WithName("pauses"),
-	}
-	return a.pauses.SetupWithManager(a.manager)
+func (a *app) addPauses() (err error) {
+	a.pauses.Records, err = a.cacheOf(&corev1.ConfigMap{}, "", pauses.ConfigMap, roles.TrimPauses)
+	return err
 }
 
 func (a *app) addControllers() error {
 	c, role := a.manager.GetClient(), a.File.RoleLabel
-	staleRoles := &roles.StaleRoles{Client: c, RoleLabel: role, Log: a.log.WithName("stale-roles")}
 	events := a.manager.GetEventRecorder(config.Program)
-	handover := &roles.Handover{Client: c, Live: a.live, RoleLabel: role, Events: events,
-		Log: a.log.WithName("handover")}
+	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, RoleLabel: role, Events: events,
+		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: a.namespaces.MayUse}, Log: a.log.WithName("roles")}
 	missing := &audits.MissingSidecars{Cached: c, Live: a.live, Events: events,
 		Log: a.log.WithName("missing-sidecars")}
 	missing.Register(metrics.Registry)
@@ -232,11 +225,8 @@ func (a *app) addControllers() error {
 	return errors.Join(
 		podcache.IndexPods(context.Background(), a.manager.GetFieldIndexer()),
 		a.namespaces.SetupWithManager(a.manager, a.GracePeriod),
-		staleRoles.SetupWithManager(a.manager, metrics.Registry),
-		handover.SetupWithManager(a.manager),
 		conflicts.IndexPods(context.Background(), a.manager.GetFieldIndexer()),
-		(&conflicts.Arbiter{Client: c, Events: events, Log: a.log.WithName("conflicts")}).SetupWithManager(a.manager),
-		(&roles.Verdicts{Client: c, Log: a.log.WithName("verdicts")}).SetupWithManager(a.manager),
+		writer.SetupWithManager(a.manager, metrics.Registry),
 		deadMachines.SetupWithManager(a.manager),
 		a.manager.Add(missing),
 		a.manager.Add(lists),

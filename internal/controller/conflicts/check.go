@@ -1,6 +1,6 @@
 // Package conflicts keeps the Pods of one lock on Redis nodes on which they exclude each other (rule
 // 20 in docs/architecture.md). The webhook refuses a Pod that conflicts with a stored one. It cannot
-// see a Pod that the API server admits at the same moment, so a reconciler pauses the later of these.
+// see a Pod that the API server admits at the same moment, so the controller pauses one of these.
 package conflicts
 
 import (
@@ -57,7 +57,7 @@ func WayOut(a, b nodelist.List) string {
 // cachedRival also finds the Pods of older releases, which lack the labels. It reads each conflicting
 // Pod again, because the cache may not have seen its end.
 func (c Checker) cachedRival(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
-	others, err := podsOf(ctx, c.Cached, nodelist.LockOf(pod))
+	others, err := PodsOf(ctx, c.Cached, nodelist.LockOf(pod))
 	if err != nil {
 		return nil, err
 	}
@@ -122,8 +122,8 @@ func indexValues(o client.Object) []string {
 	return nil
 }
 
-// podsOf returns Pods that belong to the cache. Callers must not change them.
-func podsOf(ctx context.Context, cached client.Reader, lock nodelist.Lock) (pods []*corev1.Pod, err error) {
+// PodsOf returns the Pods of a lock. They belong to the cache, so callers must not change them.
+func PodsOf(ctx context.Context, cached client.Reader, lock nodelist.Lock) (pods []*corev1.Pod, err error) {
 	var list corev1.PodList
 	err = cached.List(ctx, &list, client.InNamespace(lock.Namespace), client.MatchingFields{lockIndex: lock.Name},
 		client.UnsafeDisableDeepCopy)

@@ -105,6 +105,23 @@ func TestWhichPodYields(t *testing.T) {
 	on := func(name, nodes string, changes ...func(*corev1.Pod)) *corev1.Pod {
 		return podOn("shop/"+name, "shop/x", nodes, changes...)
 	}
+	in := func(id, quorum, nodes string, changes ...func(*corev1.Pod)) *corev1.Pod {
+		pod := podOn(id, "_shared/x", nodes, changes...)
+		pod.Annotations = map[string]string{annotations.Status: `{"lock":"_shared/x","quorum":"` + quorum + `"}`}
+		return pod
+	}
+	ran := func(pod *corev1.Pod) {
+		pod.Status.InitContainerStatuses = []corev1.ContainerStatus{
+			{Name: "podlease", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+		}
+	}
+	holder := func(pod *corev1.Pod) {
+		ran(pod)
+		pod.Labels[annotations.Role] = annotations.RoleActive
+	}
+	arbiter := Arbiter{RoleLabel: annotations.Role, MayUse: func(_ context.Context, ns, quorum string) (bool, error) {
+		return quorum == "open" || ns == "shop", nil
+	}}
 	for name, c := range map[string]struct {
 		pods []*corev1.Pod
 		want string // the names
@@ -116,15 +133,29 @@ func TestWhichPodYields(t *testing.T) {
 		"the rival has gone":     {[]*corev1.Pod{on("a", oldNodes, yielded)}, ""},
 		"from an old replica":    {[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, oldRelease)}, "b"},
 		"both of older releases": {[]*corev1.Pod{on("a", oldNodes, oldRelease), on("b", newNodes, oldRelease)}, ""},
+		"a Pod that never ran":   {[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, ran), on("c", oldNodes)}, "a"},
+		"the holder stays":       {[]*corev1.Pod{on("a", newNodes, ran), on("b", oldNodes, holder)}, "a"},
+		"a paused Pod has started, and its rival may do so at any time": {
+			[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, ran, yielded)}, "b"},
+		"a namespace with access": {
+			[]*corev1.Pod{in("guest/a", "closed", newNodes, holder), in("shop/b", "open", oldNodes, holder)}, "b"},
+		"a namespace without access yields itself": {[]*corev1.Pod{
+			in("guest/a", "open", newNodes, holder), in("shop/b", "closed", oldNodes, holder),
+			in("shop/c", "closed", oldNodes)}, "a"},
+		"namespaces without access to each other": {
+			[]*corev1.Pod{in("guest/a", "closed", newNodes, holder), in("other/b", "closed", oldNodes, holder)}, ""},
+		"access does not help a Pod that never ran": {
+			[]*corev1.Pod{in("shop/a", "closed", newNodes), in("guest/b", "open", oldNodes, holder)}, ""},
 	} {
-		got, yieldsTo := "", decide(c.pods)
+		got := ""
+		rivals, err := arbiter.Decide(t.Context(), c.pods)
 		for _, pod := range c.pods {
-			if yieldsTo[pod] != nil {
+			if rivals[pod] != nil {
 				got += pod.Name
 			}
 		}
-		if got != c.want {
-			t.Errorf("%s: %q yield, want %q", name, got, c.want)
+		if got != c.want || err != nil {
+			t.Errorf("%s: %q yield, want %q; error %v", name, got, c.want, err)
 		}
 	}
 }

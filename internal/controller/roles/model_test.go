@@ -205,18 +205,20 @@ func (c *cluster) runController() {
 	if plan.requeueAfter > 0 {
 		c.nextPlan = c.now.Add(plan.requeueAfter)
 	}
-	priorities := priorityChanges(f.pods, plan.lower)
-	for _, p := range c.pods {
-		if plan.move != nil && plan.move.from.UID == p.UID {
-			priorities[p.UID][annotations.StepDown] = plan.move.values()[0]
-		}
-		for key, value := range priorities[p.UID] {
-			p.Annotations[key], _ = value.(string)
-			c.changed = true
-		}
-		if condition := conditionChange(p.Pod, plan.conditions); condition != nil {
-			c.setCondition(p, *condition)
-		}
+	s := situation{pods: f.pods, roleLabel: f.roleLabel, now: c.now, plan: plan, planned: true}
+	s.stale = stale(f.pods, f.roleLabel, term{})
+	for _, w := range s.writes() {
+		c.apply(c.that(func(p *modelPod) bool { return p.UID == w.pod.UID })[0], w.whole())
+	}
+}
+
+func (c *cluster) apply(p *modelPod, ch change) {
+	applyTo(p.Pod, ch.annotations)
+	for key, value := range ch.labels {
+		p.Labels[key], _ = value.(string)
+	}
+	if c.changed = c.changed || len(ch.annotations) > 0; ch.condition != nil {
+		c.setCondition(p, *ch.condition)
 	}
 }
 

@@ -61,7 +61,6 @@ func choose(moves []move) *move {
 }
 
 // deliveries has the time until which a new priority may be on its way to a standby of an election.
-// Only one goroutine may use it.
 type deliveries map[election]time.Time
 
 // holdBack delays a planned move until the standbys know their new priorities. Otherwise the wrong

@@ -18,7 +18,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/podcache"
 )
 
-// CordonedNodes limits a cache to the names of cordoned Kubernetes nodes. [Handover] needs this
+// CordonedNodes limits a cache to the names of cordoned Kubernetes nodes. [Controller] needs this
 // setting: it takes each node in the cache as cordoned.
 func CordonedNodes() cache.ByObject {
 	return cache.ByObject{
@@ -53,16 +53,16 @@ func (c *cordons) all() map[string]time.Time {
 	return maps.Clone(c.since)
 }
 
-// onCordon records cordons, and checks the elections with a Pod on the node.
-func (h *Handover) onCordon() handler.TypedEventHandler[client.Object, election] {
-	type queue = workqueue.TypedRateLimitingInterface[election]
+// onCordon records cordons, and checks the locks with a Pod on the node.
+func (c *Controller) onCordon() handler.TypedEventHandler[client.Object, lock] {
+	type queue = workqueue.TypedRateLimitingInterface[lock]
 	changed := func(ctx context.Context, node client.Object, cordoned bool, q queue) {
-		h.cordons.set(node.GetName(), cordoned)
-		for _, e := range electionsWith(ctx, h.Client, h.Log, podcache.OnNode(node.GetName())) {
-			q.Add(e)
+		c.cordons.set(node.GetName(), cordoned)
+		for _, l := range c.locksWith(ctx, podcache.OnNode(node.GetName())) {
+			q.Add(l)
 		}
 	}
-	return handler.TypedFuncs[client.Object, election]{
+	return handler.TypedFuncs[client.Object, lock]{
 		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { changed(ctx, e.Object, true, q) },
 		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { changed(ctx, e.Object, false, q) },
 	}

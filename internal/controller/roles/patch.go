@@ -13,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // requestTimeout limits each wait for the API server.
@@ -22,24 +24,30 @@ const requestTimeout = 10 * time.Second
 type change struct {
 	labels, annotations map[string]any
 	condition           *corev1.PodCondition
-	// sameVersion makes the patch fail if the Pod has changed since the controller read it.
-	sameVersion bool
+	notices             []notice // to record when the patch has succeeded
+}
+
+// notice is an event on a Pod.
+type notice struct{ kind, reason, action, text string }
+
+func (c *change) notify(kind, reason, action, text string) {
+	c.notices = append(c.notices, notice{kind, reason, action, text})
 }
 
 // patchPod changes labels, annotations and a condition of the Pod with this UID. It patches the
 // status, because the controller has no right to patch Pods themselves.
+//
+// It fails if the Pod has changed since the controller read it: conditions are the memory of a trial,
+// users write some of the annotations, and the sidecar may have become active again.
 func patchPod(ctx context.Context, c client.Client, pod *corev1.Pod, ch change) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	meta := map[string]any{"uid": pod.UID}
+	meta := map[string]any{"uid": pod.UID, "resourceVersion": pod.ResourceVersion}
 	if ch.labels != nil {
 		meta["labels"] = ch.labels
 	}
 	if len(ch.annotations) > 0 {
 		meta["annotations"] = ch.annotations
-	}
-	if ch.sameVersion {
-		meta["resourceVersion"] = pod.ResourceVersion
 	}
 	patch := map[string]any{"metadata": meta}
 	if ch.condition != nil { // conditions are merged by type
@@ -61,21 +69,24 @@ func patchPod(ctx context.Context, c client.Client, pod *corev1.Pod, ch change) 
 func difference(have, want map[string]string) map[string]any {
 	patch := map[string]any{}
 	for key, value := range want {
-		switch value {
-		case have[key]:
-		case "":
-			patch[key] = nil
-		default:
-			patch[key] = value
+		if value != have[key] {
+			patch[key] = orNil(value)
 		}
 	}
 	return patch
 }
 
+func orNil(value string) any {
+	if value == "" {
+		return nil
+	}
+	return value
+}
+
 // errOutdated means that the Pod has changed or is gone. The event for that starts a new plan.
 var errOutdated = errors.New("the cached Pod is out of date")
 
-// changePod applies and logs a change of annotations or of the condition, unless it is empty.
+// changePod applies and logs a change, unless it is empty.
 func changePod(ctx context.Context, c client.Client, log logr.Logger, pod *corev1.Pod, ch change) error {
 	if len(ch.annotations) == 0 && ch.condition == nil {
 		return nil
@@ -83,6 +94,9 @@ func changePod(ctx context.Context, c client.Client, log logr.Logger, pod *corev
 	err := patchPod(ctx, c, pod, ch)
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return errOutdated
+	}
+	if _, verdict := ch.annotations[annotations.Unready]; verdict && len(ch.annotations) == 1 && ch.condition == nil {
+		log = log.V(1) // each start of a Pod has these
 	}
 	if err == nil {
 		log.Info("pod changed", "namespace", pod.Namespace, "pod", pod.Name,

@@ -27,7 +27,7 @@ type revision struct {
 
 // newestRevisions returns the newest revision of each workload whose rollout can depend on the
 // active role. It reads the owners only if a workload has Pods of several revisions.
-func (h *Handover) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map[string]revision, error) {
+func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map[string]revision, error) {
 	byWorkload := map[string][]*corev1.Pod{}
 	for _, pod := range pods {
 		if revisionOf(pod) != "" && !podview.Finished(pod) {
@@ -45,7 +45,7 @@ func (h *Handover) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map
 		}
 		found, err := revision{name: revisionOf(pods[0])}, error(nil)
 		if len(revisions) > 1 {
-			found, err = h.newest(ctx, pods[0].Namespace, pods)
+			found, err = c.newest(ctx, pods[0].Namespace, pods)
 		}
 		if err != nil {
 			return nil, err
@@ -59,7 +59,7 @@ func (h *Handover) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map
 
 // newest reads the newest revision from the owners of the Pods. The age of a Pod does not tell,
 // because Kubernetes may replace a Pod of an old revision during the rollout.
-func (h *Handover) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (revision, error) {
+func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	newest, highest := revision{}, int64(-1)
@@ -73,12 +73,12 @@ func (h *Handover) newest(ctx context.Context, namespace string, pods []*corev1.
 		key := types.NamespacedName{Namespace: namespace, Name: o.Name}
 		switch o.Kind {
 		case "StatefulSet":
-			return h.updateRevision(ctx, key)
+			return c.updateRevision(ctx, key)
 		case "DaemonSet":
-			return h.latestGeneration(ctx, key, pods)
+			return c.latestGeneration(ctx, key, pods)
 		}
 		set := &appsv1.ReplicaSet{}
-		if err := client.IgnoreNotFound(h.Live.Get(ctx, key, set)); err != nil {
+		if err := client.IgnoreNotFound(c.Live.Get(ctx, key, set)); err != nil {
 			return revision{}, fmt.Errorf("read ReplicaSet %s: %w", key, err)
 		}
 		if n := replicaSetRevision(set); n > highest {
@@ -88,9 +88,9 @@ func (h *Handover) newest(ctx context.Context, namespace string, pods []*corev1.
 	return newest, nil
 }
 
-func (h *Handover) updateRevision(ctx context.Context, key types.NamespacedName) (revision, error) {
+func (c *Controller) updateRevision(ctx context.Context, key types.NamespacedName) (revision, error) {
 	set := &appsv1.StatefulSet{}
-	if err := h.Live.Get(ctx, key, set); err != nil {
+	if err := c.Live.Get(ctx, key, set); err != nil {
 		return revision{}, client.IgnoreNotFound(fmt.Errorf("read StatefulSet %s: %w", key, err))
 	}
 	return revision{set.Status.UpdateRevision, seconds(set.Spec.MinReadySeconds)}, nil
@@ -98,11 +98,11 @@ func (h *Handover) updateRevision(ctx context.Context, key types.NamespacedName)
 
 // latestGeneration relies on the DaemonSet's controller, which creates Pods only from the present
 // template.
-func (h *Handover) latestGeneration(
+func (c *Controller) latestGeneration(
 	ctx context.Context, key types.NamespacedName, pods []*corev1.Pod,
 ) (revision, error) {
 	set := &appsv1.DaemonSet{}
-	if err := h.Live.Get(ctx, key, set); err != nil {
+	if err := c.Live.Get(ctx, key, set); err != nil {
 		return revision{}, client.IgnoreNotFound(fmt.Errorf("read DaemonSet %s: %w", key, err))
 	}
 	generation := func(pod *corev1.Pod) int {

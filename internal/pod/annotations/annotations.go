@@ -54,6 +54,7 @@ const (
 
 	PriorityLimit = Prefix + "priority-limit"
 	SavedPriority = Prefix + "saved-priority"
+	SavedPaused   = Prefix + "saved-paused"
 	LockPaused    = Prefix + "lock-paused"
 	Turn          = Prefix + "turn"
 

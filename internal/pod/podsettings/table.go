@@ -214,7 +214,7 @@ var table = []Key{
 	{Name: annotations.SameAs, Author: Podlease, Meaning: "The chart's `sameAs` of the Pod's quorum."},
 	{
 		Name: annotations.Conflict, Author: Podlease,
-		Meaning: "The older Pod with [other Redis nodes](../redis.md#change-the-nodes), for which this one is paused.",
+		Meaning: "The Pod with [other Redis nodes](../redis.md#change-the-nodes), for which this one is paused.",
 	},
 	{
 		Name: annotations.Status, Author: Podlease,
@@ -230,6 +230,10 @@ var table = []Key{
 	{
 		Name: annotations.SavedPriority, Author: Podlease,
 		Meaning: "Your `priority`, while the controller has replaced it for an old sidecar.",
+	},
+	{
+		Name: annotations.SavedPaused, Author: Podlease,
+		Meaning: "Your `paused`, while the controller has replaced it for an old sidecar.",
 	},
 	{
 		Name: annotations.LockPaused, Author: Podlease,

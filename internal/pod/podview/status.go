@@ -30,6 +30,8 @@ type Status struct {
 	UnstableName string `json:"unstableName,omitempty"`
 	// PriorityLimit is true if the sidecar is known to follow podlease.io/priority-limit.
 	PriorityLimit bool `json:"priorityLimit,omitempty"`
+	// Conflict is true if the sidecar is known to follow podlease.io/conflict.
+	Conflict bool `json:"conflict,omitempty"`
 	// MeshBypass is true if podlease has excluded the sidecar's port from the Pod's mesh.
 	MeshBypass bool `json:"meshBypass,omitempty"`
 	// Written has checksums of the fields of podlease's containers, for a second call.

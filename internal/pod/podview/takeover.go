@@ -39,7 +39,7 @@ func Absence(pod *corev1.Pod) string {
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return "the Pod is being deleted"
-	case pod.Annotations[annotations.Paused] == annotations.True:
+	case pod.Annotations[annotations.Paused] == annotations.True, pod.Annotations[annotations.Conflict] != "":
 		return "paused"
 	case pod.Annotations[annotations.Copy] == annotations.CopyStandby:
 		return "the Pod is a copy"

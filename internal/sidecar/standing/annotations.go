@@ -14,6 +14,7 @@ type orders struct {
 	known                    bool // the sidecar has read the annotations
 	stripped                 bool // the Pod has started without the webhook's label or annotation
 	copy, paused, lockPaused bool
+	conflict                 bool   // another Pod of the lock has other Redis nodes
 	priority, limit          int    // the user's, and the controller's
 	stepDown, turn           string // each new value counts once
 	unready                  string // the containers that the kubelet calls unready
@@ -31,7 +32,7 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	}
 	o.copy = a[annotations.Copy] != annotations.CopyContend && (o.stripped || a[annotations.Copy] != "")
 	o.stepDown, o.turn, o.unready = a[annotations.StepDown], a[annotations.Turn], a[annotations.Unready]
-	o.lockPaused = a[annotations.LockPaused] != ""
+	o.lockPaused, o.conflict = a[annotations.LockPaused] != "", a[annotations.Conflict] != ""
 	switch value := a[annotations.Paused]; value {
 	case "", annotations.False, annotations.True:
 		o.paused = value == annotations.True

@@ -49,6 +49,7 @@ func TestOnlyAPlannedEndGetsTheGracePeriod(t *testing.T) {
 		planned bool
 	}{
 		"a step-down":    {func(p *pod) { p.annotate(annotations.StepDown, "now") }, true},
+		"a conflict":     {func(p *pod) { p.annotate(annotations.Conflict, "shop/b") }, true},
 		"a pause":        {func(p *pod) { p.annotate(annotations.Paused, "true") }, true},
 		"a failed trial": {func(p *pod) { p.annotate(annotations.StepDown, annotations.StepDownFailed+"now") }, false},
 		"an unready app": {func(p *pod) { p.set(sick) }, false},

@@ -43,6 +43,8 @@ type pause string
 const (
 	pausedCopy pause = "paused, because this Pod is a copy of another one: " +
 		"set the annotation " + annotations.Copy + " to " + annotations.CopyContend
+	pausedConflict pause = "paused, because another Pod of the lock has other Redis nodes: " +
+		"see the annotation " + annotations.Conflict
 	pausedLock pause = "paused by podlease pause"
 	pausedPod  pause = "paused by the annotation " + annotations.Paused
 )
@@ -78,6 +80,8 @@ func (m *machine) decide(now time.Duration, f facts) (s standing) {
 	switch { // May the candidate contend?
 	case f.pod.copy:
 		s.pause = pausedCopy
+	case f.pod.conflict:
+		s.pause = pausedConflict
 	case f.pod.paused && f.pod.lockPaused:
 		s.pause = pausedLock
 	case f.pod.paused:

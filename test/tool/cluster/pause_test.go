@@ -37,6 +37,17 @@ var _ = Describe("The record of a pause", func() {
 		Expect(recorded(ctx, ns)).To(BeEmpty())
 	}, SpecTimeout(timeout))
 
+	It("ends without the pause that keeps conflicting Pods apart", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "pauses-of-conflicts")
+		pod{ns, "web", "web-a", "standby", nil, func(p *corev1.Pod) {
+			p.Annotations["podlease.io/paused"], p.Annotations["podlease.io/conflict"] = "true", "other/web-b"
+		}}.create(ctx)
+		Expect(podlease(ctx, "resume", "-n", ns, "web").stdout).To(
+			ContainSubstring(`stays paused, because Pod "other/web-b"`))
+		Expect(annotation(ctx, ns, "web-a", "podlease.io/paused")).To(Equal("true"))
+		Expect(annotation(ctx, ns, "web-a", "podlease.io/saved-paused")).To(Equal("false"))
+	}, SpecTimeout(timeout))
+
 	It("is missing, with a warning, if the user may only patch Pods", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "pauses-of-pods")
 		pod{ns, "web", "web-a", "active", nil, nil}.create(ctx)

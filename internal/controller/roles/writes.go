@@ -1,0 +1,148 @@
+package roles
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/podlease/podlease/internal/controller/conflicts"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/nodelist"
+	"github.com/podlease/podlease/internal/pod/pauses"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// situation has the decisions about the Pods of one election.
+type situation struct {
+	pods       []*corev1.Pod
+	roleLabel  string
+	now        time.Time
+	rivals     conflicts.Rivals
+	stale      []*corev1.Pod
+	lockPaused *bool // nil if it is unknown
+	plan       plan
+	planned    bool
+}
+
+// write is all that one Pod needs.
+type write struct {
+	pod *corev1.Pod
+	change
+	// ending is the part that ends the Pod's term in favour of a standby. It replaces values of change.
+	ending change
+}
+
+func (w write) whole() change {
+	c := w.change
+	c.annotations, c.notices = maps.Clone(c.annotations), slices.Concat(c.notices, w.ending.notices)
+	maps.Copy(c.annotations, w.ending.annotations)
+	return c
+}
+
+// writes returns one write for each Pod, the active Pods last.
+func (s situation) writes() []write {
+	priorities := map[types.UID]map[string]any{}
+	if s.planned {
+		priorities = priorityChanges(s.pods, s.plan.lower)
+	}
+	var standbys, active []write
+	for _, pod := range s.pods {
+		w := write{pod: pod, change: change{annotations: map[string]any{}}, ending: change{annotations: map[string]any{}}}
+		maps.Copy(w.annotations, priorities[pod.UID])
+		s.addPlan(&w)
+		if !podview.Finished(pod) {
+			// A sidecar can read its Pod's annotations, but not the kubelet's verdict on the containers.
+			maps.Copy(w.annotations, difference(pod.Annotations, map[string]string{annotations.Unready: podview.Unready(pod)}))
+			s.addPauses(&w)
+		}
+		if slices.Contains(s.stale, pod) {
+			s.clearRole(&w)
+		}
+		if pod.Labels[s.roleLabel] == annotations.RoleActive {
+			active = append(active, w)
+			continue
+		}
+		standbys = append(standbys, write{pod: pod, change: w.whole()})
+	}
+	return append(standbys, active...)
+}
+
+func (s situation) addPlan(w *write) {
+	pod := w.pod
+	w.condition = conditionChange(pod, s.plan.conditions)
+	if slices.Contains(s.plan.uncordoned, pod.UID) {
+		w.annotations[annotations.StepDown] = nil
+	}
+	if text := s.plan.failures[pod.UID]; text != "" && w.condition != nil &&
+		w.condition.Reason != commandCondition(pod).Reason {
+		w.notify(corev1.EventTypeWarning, "CommandFailed", "HandOver", fmt.Sprintf(
+			"%s. The rollout waits, and a Pod of the old revision keeps the role: fix the command or roll back. "+
+				"To try this revision again, run kubectl delete pod --namespace %s %s", text, pod.Namespace, pod.Name))
+	}
+	if m := s.plan.move; m != nil && m.from.UID == pod.UID {
+		kind := corev1.EventTypeWarning
+		if m.cause.planned() {
+			kind = corev1.EventTypeNormal
+		}
+		w.ending.annotations[annotations.StepDown] = m.values()[0]
+		w.ending.notify(kind, "RoleMoved", "HandOver", "The controller asks the active Pod to hand over: "+m.why)
+	}
+}
+
+// addPauses lets a conflict apply at once. The pause of a lock reaches its holder last. The tool and
+// the webhook apply it too, but both can miss a Pod that Kubernetes creates at the same moment.
+func (s situation) addPauses(w *write) {
+	pod := w.pod
+	reasons := pauses.ReasonsOf(pod.Annotations)
+	switch rival := s.rivals[pod]; {
+	case rival != nil:
+		other := rival.Namespace + "/" + rival.Name
+		if reasons.Conflict != other {
+			w.notify(corev1.EventTypeWarning, "NodeListConflict", "Pause", fmt.Sprintf(
+				"The Pod is paused, because it uses %s, and Pod %s uses %s: delete the Pod with the wrong list",
+				nodelist.Of(pod), other, nodelist.Of(rival)))
+		}
+		reasons.Conflict = other
+	case nodelist.MayHold(pod, s.now): // the arbiter ignores the others, whose sidecars may yet run
+		reasons.Conflict = ""
+	}
+	first := reasons.Annotations()
+	maps.Copy(w.annotations, difference(pod.Annotations, first))
+	if s.lockPaused == nil {
+		return
+	}
+	for key, value := range reasons.WithLock(*s.lockPaused).Annotations() {
+		if value != first[key] {
+			w.ending.annotations[key] = orNil(value)
+		}
+	}
+}
+
+// clearRole does what the sidecar does at the end of a term. The sidecar may have crashed, or it
+// cannot reach the API server.
+func (s situation) clearRole(w *write) {
+	w.labels = map[string]any{s.roleLabel: annotations.RoleStandby}
+	w.annotations[annotations.FencingToken], w.annotations[annotations.ActiveSince] = nil, nil
+	if w.pod.Annotations[annotations.DeletionCost] == annotations.ActiveCost {
+		w.annotations[annotations.DeletionCost] = nil
+	}
+}
+
+// conditionChange returns nil if the Pod already has the wanted condition.
+func conditionChange(pod *corev1.Pod, wanted map[types.UID]corev1.PodCondition) *corev1.PodCondition {
+	want, ok := wanted[pod.UID]
+	have := commandCondition(pod)
+	if !ok || have.Status == want.Status && have.Reason == want.Reason && have.LastProbeTime.Equal(&want.LastProbeTime) {
+		return nil
+	}
+	want.LastTransitionTime = have.LastTransitionTime
+	if have.Status != want.Status {
+		want.LastTransitionTime = metav1.Now()
+	}
+	return &want
+}

@@ -1,0 +1,73 @@
+package pauses
+
+import (
+	"cmp"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// Reasons say why a Pod is paused. Each has its own annotation, so the end of one leaves the others.
+//
+// An old sidecar follows only podlease.io/paused. During its conflict, the controller borrows that
+// annotation, and keeps the user's value in podlease.io/saved-paused.
+type Reasons struct {
+	// Own is the value that the user or the pause of the lock has given podlease.io/paused.
+	Own string
+	// Lock means that the pause of the lock has reached the Pod.
+	Lock bool
+	// Conflict names a Pod of the lock with other Redis nodes. It is empty without a conflict.
+	Conflict string
+
+	oldSidecar bool
+}
+
+// ReasonsOf reads the annotations of a Pod.
+func ReasonsOf(pod map[string]string) Reasons {
+	status, _ := podview.ReadStatus(pod)
+	r := Reasons{
+		Own: pod[annotations.Paused], Lock: pod[annotations.LockPaused] != "", Conflict: pod[annotations.Conflict],
+		oldSidecar: !status.Conflict,
+	}
+	if r.borrows() && r.Own == annotations.True { // any other value is the user's latest
+		r.Own = cmp.Or(pod[annotations.SavedPaused], pod[annotations.LockPaused], annotations.False)
+	}
+	return r
+}
+
+func (r Reasons) borrows() bool { return r.Conflict != "" && r.oldSidecar }
+
+// OwnKey returns the annotation that has [Reasons.Own].
+func (r Reasons) OwnKey() string {
+	if r.borrows() {
+		return annotations.SavedPaused
+	}
+	return annotations.Paused
+}
+
+// WithLock changes Own once when the lock is paused, and once when it is resumed. In between, users
+// can pause and resume single Pods.
+func (r Reasons) WithLock(paused bool) Reasons {
+	switch {
+	case paused == r.Lock:
+	case paused:
+		r.Lock, r.Own = true, annotations.True
+	default:
+		r.Lock, r.Own = false, annotations.False
+	}
+	return r
+}
+
+// Annotations returns the values that the Pod needs. An empty value means no annotation.
+func (r Reasons) Annotations() map[string]string {
+	want := map[string]string{
+		annotations.Paused: r.Own, annotations.SavedPaused: "", annotations.LockPaused: "", annotations.Conflict: r.Conflict,
+	}
+	if r.Lock {
+		want[annotations.LockPaused] = annotations.True
+	}
+	if r.borrows() {
+		want[annotations.Paused], want[annotations.SavedPaused] = annotations.True, cmp.Or(r.Own, annotations.False)
+	}
+	return want
+}
