@@ -412,6 +412,7 @@ linters:
             - github.com/podlease/podlease/internal/pod/podview$
             - github.com/podlease/podlease/internal/pod/nodelist$
             - github.com/podlease/podlease/internal/controller/conflicts$
+            - github.com/podlease/podlease/internal/controller/machines$
             - github.com/podlease/podlease/internal/controller/podcache$
             - github.com/podlease/podlease/internal/controller/redisusers$
             - github.com/podlease/podlease/internal/cmdline/exit$

@@ -102,8 +102,10 @@ spec:
       variables.oldConditions.filter(c, c.type == 'Ready').map(c, c.status) == ['True'] &&
       variables.conditions.filter(c, c.type == 'Ready').map(c, c.status) == ['False'] &&
       variables.oldLabels[?'podlease.io/role'].orValue('') == 'standby' &&
-      variables.before.spec.?initContainers.orValue([]).exists(c, c.name == 'podlease-forwarder')
-    message: the controller may change the condition Ready only from True to False, and only on a standby with a forwarder
+      (variables.before.spec.?readinessGates.orValue([]).exists(g, g.conditionType == 'podlease.io/active') ||
+      variables.before.spec.?initContainers.orValue([]).exists(c, c.name == 'podlease-forwarder' ||
+      c.name == 'podlease' && c.?readinessProbe.?httpGet.?path.orValue('') == '/leader'))
+    message: the controller may change the condition Ready only from True to False, and only on a standby that has a forwarder or is Ready only while active
   - expression: >-
       !variables.kind.endsWith('webhookconfigurations') ||
       variables.now.webhooks.size() == variables.before.webhooks.size() &&

@@ -107,6 +107,29 @@ var _ = Describe("A machine without heartbeats", func() {
 			}
 		}, "2500ms").Should(Succeed())
 	})
+
+	It("gets the role from a cordoned node only when it is back", func(ctx SpecContext) {
+		ns := namespace(ctx)
+		away := startMachine(ctx, ns+"-b", 24)
+		on := func(node string) *corev1.Pod {
+			p := pod("lock", ns+"/x")
+			p.Spec.NodeName = node
+			p = admitted(ctx, ns, p)
+			reportRunning(ctx, p)
+			return p
+		}
+		holder, standby := on(ns+"-a"), on(away.name)
+		beginTerm(ctx, holder, time.Now())
+		Expect(objects.Create(ctx, &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: ns + "-a"}, Spec: corev1.NodeSpec{Unschedulable: true},
+		})).To(Succeed())
+		asked := HaveKeyWithValue("podlease.io/step-down", "cordon/"+string(standby.UID))
+		Eventually(annotationsOf(ctx, holder)).Should(asked)
+		away.dead.Store(true)
+		Eventually(annotationsOf(ctx, holder)).ShouldNot(Or(asked, HaveKey("podlease.io/lowered")))
+		away.dead.Store(false)
+		Eventually(annotationsOf(ctx, holder)).Should(asked)
+	})
 })
 
 var _ = Describe("The token of the controller", func() {
@@ -114,7 +137,7 @@ var _ = Describe("The token of the controller", func() {
 	var controller *kubernetes.Clientset
 	BeforeEach(func(ctx SpecContext) { ns, controller = namespace(ctx), as(ctx, system, "podlease-controller", nil) })
 
-	It("changes the readiness only of a standby with a forwarder, and only to not Ready", func(ctx SpecContext) {
+	It("changes the readiness only of a standby that other Pods replace, and only to not Ready", func(ctx SpecContext) {
 		set := func(p *corev1.Pod, condition string) error {
 			return patchStatus(ctx, controller, p, `{"status":{"conditions":[`+condition+`]}}`)
 		}
@@ -126,6 +149,11 @@ var _ = Describe("The token of the controller", func() {
 		without := admitted(ctx, ns, pod())
 		Expect(patchStatus(ctx, admin, without, `{"status":{"conditions":[`+ready+`]}}`)).To(Succeed())
 		Expect(set(without, notReady)).To(refused, "a Pod without a forwarder")
+		for _, how := range []string{"active", "gate"} {
+			gated := admitted(ctx, ns, pod("readiness", how))
+			Expect(patchStatus(ctx, admin, gated, `{"status":{"conditions":[`+ready+`]}}`)).To(Succeed())
+			Expect(set(gated, notReady)).To(Succeed(), "a standby with readiness: "+how)
+		}
 		for _, other := range []string{
 			`{"type":"Ready","status":"Unknown"}`, `{"type":"Ready","status":"True","reason":"Other"}`,
 			`{"type":"Ready","$patch":"delete"}`, notReady + `,{"type":"ContainersReady","status":"False"}`,

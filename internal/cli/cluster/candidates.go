@@ -85,6 +85,14 @@ func (c Candidate) CommandFailed() bool {
 	})
 }
 
+// TrialInterrupted reports whether the rollout of the Pod's workload waits because its trial has ended
+// too often by no fault of the command.
+func (c Candidate) TrialInterrupted() bool {
+	return slices.ContainsFunc(c.Status.Conditions, func(p corev1.PodCondition) bool {
+		return p.Type == annotations.CommandWorks && p.Reason == annotations.TrialInterrupted
+	})
+}
+
 // flag returns the value of one of the sidecar's flags, or an empty string.
 func (c Candidate) flag(name string) string { return podview.Flag(c.Pod, name) }
 

@@ -97,6 +97,9 @@ func roleOf(c Candidate, a Answer) Role {
 	if c.CommandFailed() {
 		r.Reason = "its command failed, so the rollout waits; " + r.Reason
 	}
+	if c.TrialInterrupted() {
+		r.Reason = "its trial was interrupted too often, so the rollout waits; " + r.Reason
+	}
 	r.Agrees = (c.Label() == annotations.RoleActive) == a.Active
 	return r
 }

@@ -16,13 +16,20 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// rollouts looks for workloads whose new command failed.
+// rollouts looks for workloads whose new revision has not passed its trial.
 func (e *examination) rollouts(context.Context) (fit string, err error) {
-	failed := map[string][]string{} // Pods by workload
+	failed, interrupted := map[string][]string{}, map[string][]string{} // Pods by workload
 	for _, c := range e.candidates {
 		if c.CommandFailed() {
 			failed[c.Workload] = append(failed[c.Workload], c.ID())
 		}
+		if c.TrialInterrupted() {
+			interrupted[c.Workload] = append(interrupted[c.Workload], c.ID())
+		}
+	}
+	for _, workload := range slices.Sorted(maps.Keys(interrupted)) {
+		e.report(rolloutHangs, survey.Warning, "repair the cause in their events TrialInterrupted, then delete these Pods",
+			"the rollout of %s waits, because the trial of %s was interrupted too often", workload, some(interrupted[workload]))
 	}
 	for _, workload := range slices.Sorted(maps.Keys(failed)) {
 		e.report(rolloutHangs, survey.Warning, "read the logs of the app's container, "+

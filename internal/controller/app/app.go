@@ -209,8 +209,11 @@ func (a *app) addPauses() (err error) {
 func (a *app) addControllers() error {
 	c, role := a.manager.GetClient(), a.File.RoleLabel
 	events := a.manager.GetEventRecorder(config.Program)
-	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, RoleLabel: role, Events: events,
-		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: a.namespaces.MayUse}, Log: a.log.WithName("roles")}
+	deadMachines := &machines.Controller{Cached: c, Live: a.live, RoleLabel: role, Events: events,
+		Log: a.log.WithName("machines")}
+	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, Machines: deadMachines, RoleLabel: role,
+		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: a.namespaces.MayUse}, Events: events,
+		Log: a.log.WithName("roles")}
 	missing := &audits.MissingSidecars{Cached: c, Live: a.live, Events: events,
 		Log: a.log.WithName("missing-sidecars")}
 	missing.Register(metrics.Registry)
@@ -220,8 +223,6 @@ func (a *app) addControllers() error {
 	placement := &audits.Placement{Live: a.live, Namespace: a.Namespace, Events: events,
 		Log: a.log.WithName("placement")}
 	standbys := &audits.Standbys{Cached: c, RoleLabel: role, Events: events, Log: a.log.WithName("standbys")}
-	deadMachines := &machines.Controller{Cached: c, Live: a.live, RoleLabel: role, Events: events,
-		Log: a.log.WithName("machines")}
 	return errors.Join(
 		podcache.IndexPods(context.Background(), a.manager.GetFieldIndexer()),
 		a.namespaces.SetupWithManager(a.manager, a.GracePeriod),

@@ -31,7 +31,7 @@ const (
 	cacheInterval = 200 * time.Millisecond
 )
 
-// Controller marks the Pods of dead machines as not Ready.
+// Controller follows the heartbeats of all machines, and marks the Pods of dead ones as not Ready.
 type Controller struct {
 	// Cached has the Pods in the form and with the indexes of package podcache.
 	Cached    client.Reader
@@ -68,7 +68,7 @@ func (c *Controller) scan(ctx context.Context, queue workqueue.TypedRateLimiting
 func (c *Controller) reconcile(ctx context.Context, node string) (ctrl.Result, error) {
 	last, now := c.leases.of(node), time.Now()
 	switch last.state(now) {
-	case unknown:
+	case unknown, lost:
 		return ctrl.Result{}, nil
 	case alive:
 		return ctrl.Result{RequeueAfter: last.due().Sub(now)}, nil

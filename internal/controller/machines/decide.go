@@ -16,8 +16,9 @@ type candidate struct {
 	labels  labels.Set
 	machine state
 	// ready means that Services send new connections to the Pod.
-	ready     bool
-	forwarder bool
+	ready bool
+	// replaceable means that another Pod of the lock takes the connections that a standby does not get.
+	replaceable bool
 	// active means that the Pod has the role label active.
 	active bool
 	// marked means that the controller has marked the Pod since the machine's last heartbeat.
@@ -31,15 +32,16 @@ func candidateOf(pod *corev1.Pod, roleLabel string, last heartbeat, now time.Tim
 		ready: pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 		}),
-		forwarder: slices.ContainsFunc(pod.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool {
-			return s.Name == podview.ForwarderName
-		}),
+		replaceable: podview.ReadyWhenActive(pod) || slices.ContainsFunc(pod.Status.InitContainerStatuses,
+			func(s corev1.ContainerStatus) bool { return s.Name == podview.ForwarderName }),
 	}
 }
 
 // suspect reports whether the Pod may cost clients their connections. If a marked Pod is Ready
 // again, its kubelet lives.
-func (c candidate) suspect() bool { return c.machine == silent && c.ready && c.forwarder && !c.marked }
+func (c candidate) suspect() bool {
+	return c.machine == silent && c.ready && c.replaceable && !c.marked
+}
 
 func (c candidate) serves() bool { return c.machine == alive && c.ready }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // state is what the heartbeats say about a machine.
@@ -18,7 +19,11 @@ const (
 	alive
 	// silent means that the controller has seen a heartbeat, and that the next one is overdue.
 	silent
+	// lost means that the machine has been silent for so long that Kubernetes has decided by itself.
+	lost
 )
+
+func (s state) missing() bool { return s == silent || s == lost }
 
 // heartbeat is the last renewal of a node's Lease.
 type heartbeat struct {
@@ -27,6 +32,9 @@ type heartbeat struct {
 	version    string        // of the Lease
 	doubtUntil time.Time     // a missing heartbeat means nothing before this time
 	marked     []types.UID   // the Pods that the controller has marked since then
+	// listed means that the controller has only found the Lease, whose last renewal may be of any age.
+	listed  bool
+	silence Silence // the latest one that has ended
 }
 
 // requestTime is how long a kubelet may take for a renewal before the controller checks the machine.
@@ -41,10 +49,14 @@ func (b heartbeat) outdated(now time.Time) bool { return now.After(b.at.Add(2 * 
 
 func (b heartbeat) state(now time.Time) state {
 	switch {
-	case now.Before(b.due()):
-		return alive
-	case b.outdated(now), now.Before(b.doubtUntil):
+	case b.duration == 0:
 		return unknown
+	case now.Before(b.due()) && !b.listed:
+		return alive
+	case now.Before(b.doubtUntil), b.listed && now.Before(b.at.Add(b.duration)):
+		return unknown
+	case b.listed, b.outdated(now):
+		return lost
 	}
 	return silent
 }
@@ -61,7 +73,17 @@ func (h *heartbeats) record(node string, b heartbeat) {
 	if h.last == nil {
 		h.last = map[string]heartbeat{}
 	}
+	before := h.last[node]
+	if b.silence = before.silence; before.state(b.at).missing() {
+		b.silence = Silence{before.at, b.at}
+	}
 	h.last[node] = b
+}
+
+func (h *heartbeats) forget(node string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.last, node)
 }
 
 // of returns the zero value for a machine without a heartbeat.
@@ -87,15 +109,34 @@ func (h *heartbeats) doubt(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for node, b := range h.last {
-		b.doubtUntil = now.Add(b.duration / 2)
-		h.last[node] = b
+		if b.state(now) != lost {
+			b.doubtUntil = now.Add(b.duration / 2)
+			h.last[node] = b
+		}
 	}
 }
 
-// known returns the machines with a recent heartbeat, and drops the others.
+// forgetAfter bounds the memory for Leases that were deleted between two watches.
+const forgetAfter = 24 * time.Hour
+
+// known returns the machines that are not lost.
 func (h *heartbeats) known(now time.Time) []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	maps.DeleteFunc(h.last, func(_ string, b heartbeat) bool { return b.outdated(now) })
-	return slices.Collect(maps.Keys(h.last))
+	maps.DeleteFunc(h.last, func(_ string, b heartbeat) bool { return now.Sub(b.at) > forgetAfter })
+	isLost := func(node string) bool { return h.last[node].state(now) == lost }
+	return slices.DeleteFunc(slices.Collect(maps.Keys(h.last)), isLost)
+}
+
+// missing returns the machines that are silent or lost.
+func (h *heartbeats) missing(now time.Time) sets.Set[string] {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	nodes := sets.New[string]()
+	for node, b := range h.last {
+		if b.state(now).missing() {
+			nodes.Insert(node)
+		}
+	}
+	return nodes
 }

@@ -50,7 +50,7 @@ func (l *nodeLeases) Start(ctx context.Context) error {
 	return nil
 }
 
-// watch counts only changes. A watch begins with all existing Leases, whose age is unknown.
+// watch counts only changes as heartbeats. A watch begins with all existing Leases, whose age is unknown.
 func (l *nodeLeases) watch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, watchTime+time.Minute)
 	defer cancel()
@@ -64,15 +64,18 @@ func (l *nodeLeases) watch(ctx context.Context) error {
 		if !ok {
 			return fmt.Errorf("watch the Leases of nodes: %w", apierrors.FromObject(event.Object))
 		}
-		if event.Type == watch.Modified {
-			l.renewed(lease)
+		switch {
+		case event.Type == watch.Deleted:
+			l.forget(lease.Name)
+		case lease.ResourceVersion != l.of(lease.Name).version:
+			l.found(lease, event.Type == watch.Modified)
 		}
 	}
 	return nil
 }
 
-func (l *nodeLeases) renewed(lease *coordinationv1.Lease) {
-	b := heartbeat{at: time.Now(), version: lease.ResourceVersion}
+func (l *nodeLeases) found(lease *coordinationv1.Lease, renewed bool) {
+	b := heartbeat{at: time.Now(), version: lease.ResourceVersion, listed: !renewed}
 	if seconds := lease.Spec.LeaseDurationSeconds; seconds != nil {
 		b.duration = time.Duration(*seconds) * time.Second
 	}
@@ -87,12 +90,12 @@ func (l *nodeLeases) confirm(ctx context.Context, node string) error {
 	lease, err := l.client.Get(ctx, node, metav1.GetOptions{})
 	switch seen := l.of(node).version; {
 	case apierrors.IsNotFound(err): // Kubernetes removes the Pods of a deleted node
-		l.record(node, heartbeat{})
+		l.forget(node)
 	case err != nil:
 		l.doubt(time.Now())
 		return fmt.Errorf("read the Lease of node %s: %w", node, err)
 	case seen != "" && seen != lease.ResourceVersion:
-		l.renewed(lease)
+		l.found(lease, true)
 	}
 	return nil
 }

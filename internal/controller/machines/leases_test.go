@@ -2,11 +2,13 @@ package machines
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
@@ -78,4 +80,39 @@ func TestOnlyAWorkingAPIServerConfirmsASilence(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAMachineIsSilentUntilItsNextHeartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, c, changes := &fakeLeases{stored: lease("1")}, &Controller{}, atomic.Int32{}
+		c.leases.client = server
+		go func() { _ = c.leases.Start(t.Context()) }()
+		go c.Follow(t.Context(), func(string) { changes.Add(1) })
+		pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "node"}}
+		expect := func(after time.Duration, silent bool, changed int32, when string) {
+			t.Helper()
+			time.Sleep(after)
+			synctest.Wait()
+			if got := c.Of(pod).Silent; got != silent || changes.Load() != changed {
+				t.Errorf("%s: silent = %v after %d changes, want %v after %d", when, got, changes.Load(), silent, changed)
+			}
+		}
+		expect(39*time.Second, false, 0, "a Lease of unknown age")
+		expect(2*time.Second, true, 1, "a machine that died before the controller started")
+		server.stored = lease("2")
+		server.events.Modify(server.stored)
+		expect(10*time.Second, false, 2, "a heartbeat")
+		died := time.Now()
+		expect(2*time.Second, true, 3, "an overdue heartbeat")
+		expect(time.Hour, true, 3, "a long silence")
+		server.events.Stop()
+		expect(2*watchPause, true, 3, "a new watch")
+		server.events.Modify(lease("3"))
+		expect(time.Second, false, 4, "the return")
+		if s := c.Of(pod).LastSilence; !s.Covers(died) || s.Covers(died.Add(-11*time.Second)) || s.Covers(time.Now()) {
+			t.Errorf("the silence is %v, but the machine died at %v and has returned", s, died)
+		}
+		server.events.Delete(lease("4"))
+		expect(time.Hour, false, 4, "a deleted node")
+	})
 }

@@ -9,14 +9,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-const (
-	// reason is in the Ready condition and in the event.
-	reason = "MachineSilent"
-	// markTimeout limits all requests for one mark.
-	markTimeout = 5 * time.Second
-)
+// markTimeout limits all requests for one mark.
+const markTimeout = 5 * time.Second
 
 // markIfSafe decides again with objects from the API server. The cache may lag, and it lacks the
 // labels that Services select.
@@ -69,7 +67,7 @@ func (c *Controller) markNotReady(ctx context.Context, pod *corev1.Pod) error {
 	for i := range pod.Status.Conditions {
 		if ready := &pod.Status.Conditions[i]; ready.Type == corev1.PodReady {
 			ready.Status, ready.LastTransitionTime = corev1.ConditionFalse, metav1.Now()
-			ready.Reason, ready.Message = reason, message
+			ready.Reason, ready.Message = annotations.MachineSilent, message
 		}
 	}
 	err := c.Live.Status().Patch(ctx, pod, patch)

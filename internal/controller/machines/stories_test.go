@@ -136,6 +136,13 @@ var stories = map[string]struct {
 		w.pods["b"].Status.InitContainerStatuses = nil
 		w.silence("b")
 	}},
+	"a former holder that is Ready only while it is active leaves": {func(w *world) {
+		w.pods["a"].Status.InitContainerStatuses = nil
+		w.pods["a"].Annotations = map[string]string{annotations.Readiness: annotations.ReadinessActive}
+		w.silence("a")
+		w.until(18)
+		w.label("b")
+	}, []string{"a at 18s"}},
 	"a machine that never sent a heartbeat stays": {story: func(w *world) { w.pods["b"].Spec.NodeName = "virtual" }},
 
 	"the current holder stays": {story: func(w *world) { w.silence("a") }},

@@ -30,7 +30,7 @@ var cachedAnnotations = []string{
 	annotations.Status, annotations.Readiness, annotations.Paused, annotations.StepDown, annotations.Priority,
 	annotations.Lowered, annotations.FencingToken, annotations.ActiveSince, annotations.DeletionCost,
 	annotations.PriorityLimit, annotations.SavedPriority, annotations.LockPaused, annotations.Unready, annotations.Copy,
-	annotations.SameAs, annotations.Conflict, annotations.SavedPaused,
+	annotations.SameAs, annotations.Conflict, annotations.SavedPaused, annotations.AskedIn, annotations.Trial,
 }
 
 // cachedConditions are the conditions that the controllers read.

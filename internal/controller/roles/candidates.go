@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -23,21 +24,25 @@ type candidate struct {
 	active   bool
 	app      appState
 	known    corev1.PodCondition // podlease.io/command-works, as the last plan has left it
+	trial    trialRecord
+	machine  machines.Machine
 }
 
 func newCandidate(pod *corev1.Pod, roleLabel string) candidate {
 	return candidate{
 		Pod: pod, workload: workloadOf(pod), revision: revisionOf(pod), app: appOf(pod), known: commandCondition(pod),
 		alive:  pod.DeletionTimestamp == nil && !podview.Finished(pod),
-		active: pod.Labels[roleLabel] == annotations.RoleActive,
+		active: pod.Labels[roleLabel] == annotations.RoleActive, trial: readTrial(pod),
 	}
 }
 
 // newCandidates returns the Pods in the order of their creation.
-func newCandidates(pods []*corev1.Pod, roleLabel string) []candidate {
+func newCandidates(f facts) []candidate {
 	var out []candidate
-	for _, pod := range pods {
-		out = append(out, newCandidate(pod, roleLabel))
+	for _, pod := range f.pods {
+		c := newCandidate(pod, f.roleLabel)
+		c.machine = f.machines[pod.UID]
+		out = append(out, c)
 	}
 	slices.SortFunc(out, func(a, b candidate) int {
 		if n := a.CreationTimestamp.Compare(b.CreationTimestamp.Time); n != 0 {
@@ -75,12 +80,6 @@ func revisionOf(pod *corev1.Pod) string {
 	return ""
 }
 
-// readyWhenActive reports whether the Pod is Ready only while it is active.
-func readyWhenActive(pod *corev1.Pod) bool {
-	r := pod.Annotations[annotations.Readiness]
-	return r == annotations.ReadinessActive || r == annotations.ReadinessGate
-}
-
 // waitsForCommand reports whether the Pod is Ready only if the command of its revision works.
 func waitsForCommand(pod *corev1.Pod) bool {
 	return slices.Contains(pod.Spec.ReadinessGates, corev1.PodReadinessGate{ConditionType: annotations.CommandWorks})
@@ -112,9 +111,11 @@ func conditionOf(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondit
 
 func (c candidate) gone() bool { return !c.alive }
 
-func (c candidate) contends() bool { return c.alive && podview.Absence(c.Pod) == "" }
+func (c candidate) contends() bool {
+	return c.alive && !c.machine.Silent && podview.Absence(c.Pod) == ""
+}
 
-func (c candidate) canTakeOver() bool { return c.alive && podview.Obstacle(c.Pod) == "" }
+func (c candidate) canTakeOver() bool { return c.contends() && podview.Obstacle(c.Pod) == "" }
 
 // activeSince returns when the Pod's term began, or zero if that is unknown.
 func (c candidate) activeSince() time.Time {

@@ -10,6 +10,7 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -20,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/podlease/podlease/internal/controller/conflicts"
+	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 )
@@ -45,6 +47,7 @@ type Controller struct {
 	// Live reads the owners of Pods without a cache, because only a rollout needs them.
 	Live      client.Reader
 	Pauses    Pauses
+	Machines  *machines.Controller
 	Arbiter   conflicts.Arbiter
 	RoleLabel string
 	Events    events.EventRecorder
@@ -79,6 +82,7 @@ func (c *Controller) SetupWithManager(mgr ctrl.Manager, registry prometheus.Regi
 		WatchesRawSource(source.TypedKind(mgr.GetCache(), &corev1.Pod{}, handler.TypedEnqueueRequestsFromMapFunc(ofPod))).
 		WatchesRawSource(source.TypedKind(c.Pauses.Records, &corev1.ConfigMap{},
 			handler.TypedEnqueueRequestsFromMapFunc(ofRecord))).
+		WatchesRawSource(source.TypedFunc[lock](c.followMachines)).
 		Watches(&corev1.Node{}, c.onCordon()).
 		Complete(reconcile.TypedFunc[lock](c.reconcile))
 }
@@ -155,7 +159,12 @@ func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod
 	if err != nil {
 		return s, err
 	}
-	s.plan = makePlan(facts{pods: pods, newest: newest, cordoned: c.cordons.all(), roleLabel: c.RoleLabel, now: s.now})
+	f := facts{pods: pods, newest: newest, cordoned: c.cordons.all(), roleLabel: c.RoleLabel, now: s.now}
+	f.machines = map[types.UID]machines.Machine{}
+	for _, pod := range pods {
+		f.machines[pod.UID] = c.Machines.Of(pod)
+	}
+	s.plan = makePlan(f)
 	m.deliveries.holdBack(e, pods, &s.plan, s.now)
 	s.planned = true
 	return s, nil

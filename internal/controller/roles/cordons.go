@@ -3,6 +3,7 @@ package roles
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,12 +25,10 @@ func (p *planner) planCordons() {
 		return !c.active && c.canTakeOver() && !p.onCordonedNode(c) && p.lower[c.UID] == ""
 	})
 	for _, c := range p.candidates {
-		switch {
-		case !p.onCordonedNode(c):
-			if strings.HasPrefix(c.Annotations[annotations.StepDown], prefixes[cordon]) {
-				p.uncordoned = append(p.uncordoned, c.UID)
-			}
-		case c.alive && len(elsewhere) > 0 && podview.OwningJob(c.Pod) == "":
+		if p.requestIsVoid(c) {
+			p.uncordoned = append(p.uncordoned, c.UID)
+		}
+		if p.onCordonedNode(c) && c.alive && len(elsewhere) > 0 && podview.OwningJob(c.Pod) == "" {
 			p.lower[c.UID] = cmp.Or(p.lower[c.UID], nodeCordoned)
 			if c.active && p.lasted(p.cordoned[c.Spec.NodeName], cordonedTooLong) {
 				p.propose(move{cause: cordon, from: c, to: elsewhere, why: fmt.Sprintf(
@@ -37,4 +36,13 @@ func (p *planner) planCordons() {
 			}
 		}
 	}
+}
+
+// requestIsVoid reports whether the Pod has a request to leave a cordoned node that no longer applies.
+// Without it, the Pod can be asked again: in the next cordon, or when the successor's machine is back.
+func (p *planner) requestIsVoid(c candidate) bool {
+	successor, asked := strings.CutPrefix(c.Annotations[annotations.StepDown], prefixes[cordon])
+	return asked && (!p.onCordonedNode(c) || slices.ContainsFunc(p.candidates, func(s candidate) bool {
+		return string(s.UID) == successor && s.machine.Silent
+	}))
 }

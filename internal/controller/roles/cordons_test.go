@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -34,6 +35,13 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 			want: planned{lower: lower}},
 		"the next cordon asks again": {pods: pods{on("free", "a", asked), standby},
 			want: planned{uncordoned: []types.UID{"uid-a"}}},
+		"the standby's machine is silent": {pods: pods{holder, on("free", "dead")}},
+		"the return of the standby's machine asks again": {
+			pods: pods{on("cordoned", "a", holds, annotated(annotations.StepDown, "cordon/uid-dead")), on("free", "dead")},
+			want: planned{uncordoned: []types.UID{"uid-a"}}},
+		"Kubernetes has given the standby's machine up": {pods: pods{holder, on("free", "b", func(p *corev1.Pod) {
+			p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
+		})}},
 		"all nodes are cordoned":       {pods: pods{holder, on("just", "b")}},
 		"the standby is unready":       {pods: pods{holder, on("free", "b", unready)}},
 		"the standby is a debug copy":  {pods: pods{holder, on("free", "b", having("copy=standby"))}},
@@ -53,6 +61,8 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 			want: planned{lower: map[string]string{"a": oldRevision}}},
 	} {
 		cordoned := map[string]time.Time{"cordoned": today.Add(-time.Minute), "just": today.Add(-time.Second)}
-		t.Run(name, func(t *testing.T) { expectPlanOf(t, facts{pods: c.pods, newest: c.newest, cordoned: cordoned}, c.want) })
+		f := facts{pods: c.pods, newest: c.newest, cordoned: cordoned}
+		f.machines = map[types.UID]machines.Machine{"uid-dead": {Silent: true}}
+		t.Run(name, func(t *testing.T) { expectPlanOf(t, f, c.want) })
 	}
 }

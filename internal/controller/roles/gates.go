@@ -30,6 +30,7 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 		p.setGate(c, true, state, time.Time{})
 		return
 	}
+	p.rememberExcuse(c)
 	since := p.passingSince(c)
 	remembered := since
 	if !c.active || c.app.running.IsZero() { // the kubelet may yet report how the command has ended
@@ -50,6 +51,13 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 	}
 }
 
+// resetGates ends an interrupted trial.
+func (p *planner) resetGates(u update) {
+	for _, c := range those(u.current, candidate.onTrial) {
+		p.setGate(c, false, commandNotTried, time.Time{})
+	}
+}
+
 // readyEarly reports whether the Pod on trial may be Ready, so that its Service has an endpoint.
 // Kubernetes then deletes one old Pod after minReadySeconds. The last old Pod must outlast the
 // trial, because it takes over after a failure.
@@ -59,7 +67,8 @@ func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 		return open && c.known.LastProbeTime.IsZero() && c.app.ready
 	}
 	early := u.trialLength() - u.minReady
-	return open || len(u.old) == 0 || len(u.fallbacks) > 1 || early == 0 || p.lasted(passing, early)
+	return open || !c.machine.Silent && (len(u.old) == 0 || len(u.fallbacks) > 1 || early == 0 ||
+		p.lasted(passing, early))
 }
 
 func (p *planner) setGate(c candidate, open bool, reason string, passing time.Time) {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -30,22 +31,25 @@ type cluster struct {
 	created int
 	// endedBesideOld means that the app of a new Pod has ended while an old Pod existed.
 	endedBesideOld bool
+	oldRestarted   bool // by a fault of its machine
 
 	holder     *modelPod
 	busyUntil  time.Time // a former holder keeps the lease while its command finishes
 	deliveries deliveries
 	changed    bool // since the last plan
 	nextPlan   time.Time
+	plans      []plan
 }
 
 // run steps the cluster until done is true, and returns false if that takes too long.
 func (c *cluster) run(limit time.Duration, done func() bool) bool {
 	for end := c.now.Add(limit); c.now.Before(end); c.now = c.now.Add(time.Second) {
 		c.runWorkloadController()
+		c.runMachines()
 		if c.podlease {
 			c.runSidecars()
 		}
-		for _, p := range c.pods {
+		for _, p := range c.that((*modelPod).reachable) {
 			c.runKubelet(p)
 		}
 		if c.podlease {
@@ -196,11 +200,13 @@ func (c *cluster) runController() {
 	f := facts{roleLabel: annotations.Role, now: c.now, newest: map[string]revision{
 		c.kind + "/orders": {c.revisionName(c.newest), c.minReady},
 	}}
+	f.machines = map[types.UID]machines.Machine{}
 	for _, p := range c.pods {
-		f.pods = append(f.pods, cached(c.t, p.Pod)...)
+		f.pods, f.machines[p.UID] = append(f.pods, cached(c.t, p.Pod)...), p.machine.Machine
 	}
 	plan := makePlan(f)
 	c.deliveries.holdBack(election{}, f.pods, &plan, c.now)
+	c.plans = append(c.plans, plan)
 	c.changed, c.nextPlan = false, time.Time{}
 	if plan.requeueAfter > 0 {
 		c.nextPlan = c.now.Add(plan.requeueAfter)

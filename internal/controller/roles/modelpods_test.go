@@ -19,6 +19,7 @@ import (
 type modelPod struct {
 	*corev1.Pod
 	app            app
+	machine        modelMachine
 	revision, slot int
 	containers     []*modelContainer // the app first
 	readySince     time.Time
@@ -27,6 +28,7 @@ type modelPod struct {
 	probes, pending []probe.PodProbe // all that the sidecar knows, and those not passed in this term
 	stepDown        string
 	restsUntil      time.Time
+	lostAt          time.Time // the start of the last fault that cost the Pod its lease
 }
 
 type modelContainer struct {
@@ -38,6 +40,7 @@ type modelContainer struct {
 
 func (c *cluster) newModelPod(pod *corev1.Pod, slot int) *modelPod {
 	p := &modelPod{Pod: pod, revision: c.newest, slot: slot, app: app{listensAfter: c.release.listensAfter}}
+	p.machine.heartbeat = c.now
 	if c.newest > 1 {
 		p.app = c.release
 	}
@@ -175,7 +178,7 @@ func (c *cluster) pass(p *modelPod, checked func(probe.PodProbe) bool) {
 
 // runSidecars follows a step-down, or gives a free lease to a standby of the highest priority.
 func (c *cluster) runSidecars() {
-	if p := c.holder; p != nil && p.Annotations[annotations.StepDown] != p.stepDown {
+	if p := c.holder; p != nil && p.reachable() && p.Annotations[annotations.StepDown] != p.stepDown {
 		finish := c.stopsAfter
 		if p.stepDown = p.Annotations[annotations.StepDown]; strings.HasPrefix(p.stepDown, annotations.StepDownFailed) {
 			finish = 0
@@ -183,7 +186,7 @@ func (c *cluster) runSidecars() {
 		c.endTerm(finish)
 	}
 	standbys := c.that(func(p *modelPod) bool {
-		return p.containers[0].status.State.Running != nil && !c.now.Before(p.restsUntil)
+		return p.reachable() && p.containers[0].status.State.Running != nil && !c.now.Before(p.restsUntil)
 	})
 	if c.holder == nil && c.now.After(c.busyUntil) && len(standbys) > 0 {
 		c.random.Shuffle(len(standbys), func(i, j int) { standbys[i], standbys[j] = standbys[j], standbys[i] })
@@ -191,7 +194,7 @@ func (c *cluster) runSidecars() {
 		c.holder, p.commandSince, p.pending, c.changed = p, c.now, slices.Clone(p.probes), true
 		p.Labels[annotations.Role], p.Annotations[annotations.ActiveSince] = "active", c.now.Format(time.RFC3339)
 	}
-	if p := c.holder; p != nil {
+	if p := c.holder; p != nil && p.reachable() {
 		c.pass(p, func(e probe.PodProbe) bool { return e.URL != "" && c.answers(p) })
 		reason := annotations.AppReady
 		switch {
@@ -213,6 +216,12 @@ func (c *cluster) endTerm(finish time.Duration) {
 	p := c.holder
 	c.holder, c.busyUntil = nil, c.now.Add(finish)
 	p.commandSince, p.restsUntil = time.Time{}, c.busyUntil.Add(5*time.Second)
+	if p.reachable() {
+		c.publishStandby(p)
+	}
+}
+
+func (c *cluster) publishStandby(p *modelPod) {
 	p.Labels[annotations.Role], p.Annotations[annotations.ActiveSince] = annotations.RoleStandby, ""
 	c.setCondition(p, corev1.PodCondition{Type: annotations.ActiveCondition, Reason: "Standby"})
 }

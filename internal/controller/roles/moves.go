@@ -2,6 +2,7 @@ package roles
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -35,16 +36,27 @@ type move struct {
 	// to has the successors, the preferred one first. The holder is asked once for all of them, so that
 	// a Pod that cannot become active does not cause one outage after another. Without successors,
 	// the holder is asked once in each term.
-	to  []candidate
-	why string
+	to []candidate
+	// repeat counts the interruptions of a rollout. The holder is asked again after each.
+	repeat int
+	why    string
 }
 
 // values returns the values of podlease.io/step-down that request the move, the preferred one first.
 func (m move) values() (values []string) {
+	suffix := ""
+	if m.repeat > 0 {
+		suffix = "/" + strconv.Itoa(m.repeat)
+	}
 	for _, c := range m.to {
-		values = append(values, prefixes[m.cause]+string(c.UID))
+		values = append(values, prefixes[m.cause]+string(c.UID)+suffix)
 	}
 	return append(values, prefixes[m.cause]+m.from.Annotations[annotations.ActiveSince])
+}
+
+func (m move) requested() bool {
+	last := m.from.Annotations[annotations.StepDown]
+	return last != "" && slices.Contains(m.values(), last)
 }
 
 // choose returns the move to request, or nil. Only the strongest move of a Pod counts, even after
@@ -52,8 +64,7 @@ func (m move) values() (values []string) {
 func choose(moves []move) *move {
 	for _, m := range moves {
 		outranked := slices.ContainsFunc(moves, func(o move) bool { return o.from.UID == m.from.UID && o.cause < m.cause })
-		last := m.from.Annotations[annotations.StepDown]
-		if asked := last != "" && slices.Contains(m.values(), last); !outranked && !asked {
+		if !outranked && !m.requested() {
 			return &m
 		}
 	}

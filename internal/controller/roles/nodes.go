@@ -67,3 +67,13 @@ func (c *Controller) onCordon() handler.TypedEventHandler[client.Object, lock] {
 		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { changed(ctx, e.Object, false, q) },
 	}
 }
+
+// followMachines checks the locks with a Pod on a machine that falls silent or returns.
+func (c *Controller) followMachines(ctx context.Context, queue workqueue.TypedRateLimitingInterface[lock]) error {
+	go c.Machines.Follow(ctx, func(node string) {
+		for _, l := range c.locksWith(ctx, podcache.OnNode(node)) {
+			queue.Add(l)
+		}
+	})
+	return nil
+}

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -15,33 +16,37 @@ const worksAfter = timing.Trial
 
 // Reasons for a lower priority, and for the condition podlease.io/command-works.
 const (
-	appNotRunning   = "AppNotRunning"
-	nodeCordoned    = "NodeCordoned"
-	oldRevision     = "OldRevision"
-	commandNotTried = "CommandNotTried"
-	commandFailed   = annotations.CommandFailed
-	commandNotReady = annotations.CommandNotReady
-	commandOnTrial  = "CommandOnTrial"
-	commandStarted  = "CommandStarted"
-	commandWorks    = "CommandWorks"
-	otherWorkload   = "OtherWorkloadActive"
+	appNotRunning    = "AppNotRunning"
+	nodeCordoned     = "NodeCordoned"
+	oldRevision      = "OldRevision"
+	commandNotTried  = "CommandNotTried"
+	commandFailed    = annotations.CommandFailed
+	commandNotReady  = annotations.CommandNotReady
+	trialInterrupted = annotations.TrialInterrupted
+	commandOnTrial   = "CommandOnTrial"
+	commandStarted   = "CommandStarted"
+	commandWorks     = "CommandWorks"
+	otherWorkload    = "OtherWorkloadActive"
 )
 
 // facts is all that a plan depends on.
 type facts struct {
-	pods      []*corev1.Pod        // of one lock
-	newest    map[string]revision  // by workload
-	cordoned  map[string]time.Time // since when, by the name of the Kubernetes node
+	pods      []*corev1.Pod                  // of one lock
+	newest    map[string]revision            // by workload
+	cordoned  map[string]time.Time           // since when, by the name of the Kubernetes node
+	machines  map[types.UID]machines.Machine // by Pod
 	roleLabel string
 	now       time.Time
 }
 
 // plan has the changes that the Pods of one lock need.
 type plan struct {
-	lower      map[types.UID]string // the reason for each Pod; other Pods get their own priority back
-	conditions map[types.UID]corev1.PodCondition
-	failures   map[types.UID]string // how the Pod itself has failed its trial
-	move       *move                // nil if no Pod must step down
+	lower       map[types.UID]string // the reason for each Pod; other Pods get their own priority back
+	conditions  map[types.UID]corev1.PodCondition
+	failures    map[types.UID]string      // how the Pod itself has failed its trial
+	trials      map[types.UID]trialRecord // the records that change
+	interrupted map[types.UID]string      // the event about a new interruption
+	move        *move                     // nil if no Pod must step down
 	// uncordoned are the Pods whose request to leave a cordoned node no longer applies.
 	uncordoned []types.UID
 	// requeueAfter is the time until the plan can change without an event. Zero means never.
@@ -58,9 +63,10 @@ type planner struct {
 // makePlan decides which Pods of a lock get a lower priority, and whether the active Pod steps
 // down.
 func makePlan(f facts) plan {
-	p := planner{facts: f, candidates: newCandidates(f.pods, f.roleLabel)}
+	p := planner{facts: f, candidates: newCandidates(f)}
 	p.lower, p.conditions = map[types.UID]string{}, map[types.UID]corev1.PodCondition{}
-	p.failures = map[types.UID]string{}
+	p.failures, p.interrupted = map[types.UID]string{}, map[types.UID]string{}
+	p.trials = map[types.UID]trialRecord{}
 	for workload, newest := range f.newest {
 		p.planUpdate(p.updateOf(workload, newest))
 	}

@@ -92,12 +92,7 @@ func (s scenario) containers() (containers []corev1.Container) {
 // rollOut installs the workload, updates it, and reports whether the rollout completes.
 func rollOut(t *testing.T, s scenario, podlease bool) (c *cluster, completes bool) {
 	t.Helper()
-	c = &cluster{scenario: s, t: t, podlease: podlease, now: today, newest: 1, deliveries: deliveries{}}
-	if !c.run(10*time.Minute, c.rolledOut) {
-		t.Fatalf("the first rollout does not complete (podlease: %v): %+v", podlease, s)
-	}
-	c.run(time.Minute, func() bool { return false })
-	c.newest++
+	c = installed(t, s, podlease)
 	return c, c.run(10*time.Minute, c.rolledOut)
 }
 

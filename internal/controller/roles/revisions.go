@@ -36,7 +36,7 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 	}
 	newest := map[string]revision{}
 	for workload, pods := range byWorkload {
-		if !slices.ContainsFunc(pods, readyWhenActive) && !slices.ContainsFunc(pods, waitsForCommand) {
+		if !slices.ContainsFunc(pods, podview.ReadyWhenActive) && !slices.ContainsFunc(pods, waitsForCommand) {
 			continue
 		}
 		revisions := map[string]bool{}

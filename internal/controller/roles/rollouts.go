@@ -6,6 +6,7 @@ import (
 
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // update has the Pods of a workload, by old and current revision. Without a rollout, all Pods are
@@ -18,6 +19,8 @@ type update struct {
 	fallbacks []candidate
 	// heldElsewhere is true if another workload, namespace or cluster holds the lock.
 	heldElsewhere bool
+	// interruptions counts those of the current Pods that are alive.
+	interruptions int
 }
 
 func (p *planner) updateOf(workload string, newest revision) update {
@@ -34,6 +37,9 @@ func (p *planner) updateOf(workload string, newest revision) update {
 			u.old = append(u.old, c)
 		}
 	}
+	for _, c := range slices.DeleteFunc(slices.Clone(u.current), candidate.gone) {
+		u.interruptions += len(c.trial.Interruptions)
+	}
 	u.fallbacks = those(u.old, func(c candidate) bool { return c.trusted() && c.contends() && !c.app.running.IsZero() })
 	return u
 }
@@ -48,7 +54,12 @@ func (p *planner) planUpdate(u update) {
 	mustMove := state == commandNotTried
 	for _, c := range u.current {
 		p.gateCurrent(u, c, state)
-		mustMove = mustMove || readyWhenActive(c.Pod)
+		mustMove = mustMove || podview.ReadyWhenActive(c.Pod)
+	}
+	if c, lost := u.lostTrial(); lost && state == commandNotTried {
+		if mustMove = false; p.interrupt(u, c, termEnded) {
+			p.resetGates(u)
+		}
 	}
 	switch target := p.target(u, state); {
 	case len(u.old) == 0:
@@ -61,7 +72,7 @@ func (p *planner) planUpdate(u update) {
 			p.lowerAll(u.current, commandNotTried)
 			delete(p.lower, target.UID)
 		}
-		if mustMove {
+		if mustMove && !u.exhausted() {
 			p.handOver(u, *target)
 		}
 	}
@@ -79,11 +90,17 @@ func (p *planner) lowerAll(candidates []candidate, reason string) {
 // handOver moves the role from an old Pod to the target.
 func (p *planner) handOver(u update, target candidate) {
 	successors := append([]candidate{target}, slices.DeleteFunc(slices.Clone(u.current), candidate.gone)...)
+	m := move{cause: rollout, to: successors, repeat: u.interruptions,
+		why: fmt.Sprintf("Pod %s of the new revision %s can take over", target.Name, target.revision)}
+	if u.askedInVain(m) {
+		p.interrupt(u, target, neverActive)
+		return
+	}
 	for _, c := range u.old {
 		// A term that has just begun may follow a failure that the kubelet has not reported yet.
 		if c.active && p.lasted(c.activeSince(), timing.StatusDelay) {
-			p.propose(move{cause: rollout, from: c, to: successors,
-				why: fmt.Sprintf("Pod %s of the new revision %s can take over", target.Name, target.revision)})
+			m.from = c
+			p.propose(m)
 		}
 	}
 }

@@ -54,8 +54,11 @@ func (p *planner) judge(u update) string {
 // proves reports whether the Pod has passed the trial. A command without probes may also do its
 // work and exit. After a rollback, a Pod that already works again needs no trial.
 func (p *planner) proves(u update, c candidate) bool {
+	if c.machine.Silent { // its status stays as it was, whatever the command does
+		return false
+	}
 	if passed := c.known.LastProbeTime.Time; !passed.IsZero() && !isProof(c.known.Reason) && c.app.finished() &&
-		!c.app.ended.FinishedAt.Time.Before(passed.Add(u.minReady)) {
+		!c.excused() && !c.app.ended.FinishedAt.Time.Before(passed.Add(u.minReady)) {
 		return true
 	}
 	since := p.passingSince(c)
@@ -86,20 +89,23 @@ func (p *planner) passingSince(c candidate) time.Time {
 // failure is how a Pod has failed. It is zero if the Pod has not.
 type failure struct{ reason, text string }
 
-// failureOf finds a Pod's own failure. The Pod's status or its condition remembers it, because a
-// standby passes its probes again.
+// failureOf finds a Pod's own failure, or the end of all repeats. The Pod's status or its condition
+// remembers a failure, because a standby passes its probes again.
 func (p *planner) failureOf(u update, c candidate) failure {
 	known, ended := c.known.Reason, c.app.ended
 	switch {
-	case ended == nil, ended.ExitCode == exit.GaveUp:
+	case ended == nil, ended.ExitCode == exit.GaveUp, c.excused():
 	case isProof(known) && (c.app.finished() || p.now.Sub(ended.FinishedAt.Time) > worksAfter): // no news
 	default:
 		return failure{commandFailed, fmt.Sprintf("The command ended with code %d", ended.ExitCode)}
 	}
-	lostRole := c.onTrial() && !c.active && slices.ContainsFunc(u.old, func(o candidate) bool { return o.active })
-	if known == commandNotReady || lostRole || c.sidecarSays() == annotations.WasUnready || p.overdue(c) {
+	wasUnready := c.sidecarSays() == annotations.WasUnready
+	if known == commandNotReady || !c.machine.Silent && (wasUnready || p.overdue(c)) {
 		return failure{commandNotReady, fmt.Sprintf("The command did not become ready within %v (a startupProbe adds "+
-			"time), or did not stay ready and active", podplan.StartLimit(c.Pod))}
+			"time), or did not stay ready", podplan.StartLimit(c.Pod))}
+	}
+	if u.exhausted() && !isProof(known) {
+		return failure{reason: trialInterrupted} // each interruption has had its event
 	}
 	return failure{}
 }

@@ -84,12 +84,21 @@ func (s situation) addPlan(w *write) {
 			"%s. The rollout waits, and a Pod of the old revision keeps the role: fix the command or roll back. "+
 				"To try this revision again, run kubectl delete pod --namespace %s %s", text, pod.Namespace, pod.Name))
 	}
+	if record, changes := s.plan.trials[pod.UID]; changes {
+		w.annotations[annotations.Trial] = record.String()
+	}
+	if text := s.plan.interrupted[pod.UID]; text != "" {
+		w.notify(corev1.EventTypeWarning, "TrialInterrupted", "HandOver", text)
+	}
 	if m := s.plan.move; m != nil && m.from.UID == pod.UID {
 		kind := corev1.EventTypeWarning
 		if m.cause.planned() {
 			kind = corev1.EventTypeNormal
 		}
 		w.ending.annotations[annotations.StepDown] = m.values()[0]
+		if m.cause == rollout {
+			w.ending.annotations[annotations.AskedIn] = orNil(pod.Annotations[annotations.ActiveSince])
+		}
 		w.ending.notify(kind, "RoleMoved", "HandOver", "The controller asks the active Pod to hand over: "+m.why)
 	}
 }

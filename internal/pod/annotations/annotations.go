@@ -57,6 +57,8 @@ const (
 	SavedPaused   = Prefix + "saved-paused"
 	LockPaused    = Prefix + "lock-paused"
 	Turn          = Prefix + "turn"
+	AskedIn       = Prefix + "asked-in"
+	Trial         = Prefix + "trial"
 
 	LockHash  = Prefix + "lock-hash"
 	NodesHash = Prefix + "nodes-hash"
@@ -83,7 +85,12 @@ const CommandWorks = Prefix + "command-works"
 const (
 	CommandFailed   = "CommandFailed"
 	CommandNotReady = "CommandNotReady"
+	// TrialInterrupted means that the trial has ended too often by no fault of the command.
+	TrialInterrupted = "TrialInterrupted"
 )
+
+// MachineSilent is the reason of the condition Ready if the controller has set it to false.
+const MachineSilent = "MachineSilent"
 
 // Reasons of ActiveCondition while the sidecar runs the readiness probe of a command.
 const (

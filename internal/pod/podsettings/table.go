@@ -240,6 +240,14 @@ var table = []Key{
 		Meaning: "`\"true\"` while `podlease pause` applies to the Pod's lock.",
 	},
 	{
+		Name: annotations.AskedIn, Author: Podlease,
+		Meaning: "The `active-since` of the term in which a rollout has asked the Pod to step down.",
+	},
+	{
+		Name: annotations.Trial, Author: Podlease,
+		Meaning: "What has [interrupted the Pod's trial](../internals/controller.md#interrupted-trials), as JSON.",
+	},
+	{
 		Name: annotations.Unready, Author: Podlease,
 		Meaning: "The containers that the kubelet calls unready, if the sidecar cannot check that itself.",
 	},

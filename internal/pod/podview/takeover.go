@@ -39,6 +39,8 @@ func Absence(pod *corev1.Pod) string {
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return "the Pod is being deleted"
+	case Stranded(pod):
+		return "its machine is silent"
 	case pod.Annotations[annotations.Paused] == annotations.True, pod.Annotations[annotations.Conflict] != "":
 		return "paused"
 	case pod.Annotations[annotations.Copy] == annotations.CopyStandby:
@@ -49,6 +51,23 @@ func Absence(pod *corev1.Pod) string {
 		return "the sidecar is not ready"
 	}
 	return ""
+}
+
+// Stranded reports whether Kubernetes or the controller has set the Pod's Ready condition to false,
+// because its kubelet is silent. The rest of its status is then out of date. A kubelet gives a reason
+// of its own whenever it calls a Pod unready, and Kubernetes' node controller gives none.
+func Stranded(pod *corev1.Pod) bool {
+	return len(pod.Status.ContainerStatuses) > 0 && slices.ContainsFunc(pod.Status.Conditions,
+		func(c corev1.PodCondition) bool {
+			return c.Type == corev1.PodReady && c.Status == corev1.ConditionFalse &&
+				(c.Reason == "" || c.Reason == annotations.MachineSilent)
+		})
+}
+
+// ReadyWhenActive reports whether the Pod is Ready only while it is active.
+func ReadyWhenActive(pod *corev1.Pod) bool {
+	r := pod.Annotations[annotations.Readiness]
+	return r == annotations.ReadinessActive || r == annotations.ReadinessGate
 }
 
 // hasStatuses is false for a hand-written Pod, whose probes may test the role.

@@ -1,0 +1,161 @@
+package roles
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// This file keeps a release from failing by no fault of its own. If the role is with an old Pod again,
+// and no new Pod has failed, the trial was interrupted, and the controller repeats it.
+
+const (
+	// mostRepeats bounds the outages that a Pod causes which cannot stay active.
+	mostRepeats = 2
+	// causeKnownAfter is when a kubelet has reported the end of a command, or has missed a heartbeat.
+	causeKnownAfter = 12 * time.Second
+	// restartSpread is how much earlier than the app's container a restarted machine may end the sidecar's.
+	restartSpread = 5 * time.Second
+)
+
+// interruption is a cause that is no verdict on the release.
+type interruption string
+
+const (
+	machineSilent interruption = annotations.MachineSilent
+	podRestarted  interruption = "PodRestarted"
+	termEnded     interruption = "TermEnded"
+	neverActive   interruption = "NeverActive"
+)
+
+func (i interruption) explain(c candidate) string {
+	return map[interruption]string{
+		machineSilent: "node " + c.Spec.NodeName + " has missed a heartbeat",
+		podRestarted:  "the sidecar has restarted with the app, as after a reboot of node " + c.Spec.NodeName,
+		termEnded:     "the Pod has lost its lease, or has stepped down",
+		neverActive:   "an old Pod has acquired the lease instead of this one",
+	}[i]
+}
+
+// trialRecord is the content of podlease.io/trial.
+type trialRecord struct {
+	Interruptions []interruption `json:"interruptions,omitempty"`
+	// Excused is the time of an end of the app container that its machine has caused.
+	Excused string `json:"excused,omitempty"`
+}
+
+// readTrial takes an unreadable record as empty, so users can reset it.
+func readTrial(pod *corev1.Pod) (r trialRecord) {
+	if text := pod.Annotations[annotations.Trial]; text == "" || json.Unmarshal([]byte(text), &r) != nil {
+		return trialRecord{}
+	}
+	return r
+}
+
+func (r trialRecord) String() string {
+	text, err := json.Marshal(r)
+	if err != nil {
+		panic(err) // cannot happen: JSON can encode all strings
+	}
+	return string(text)
+}
+
+func (p *planner) editTrial(c candidate, edit func(*trialRecord)) {
+	record, changed := p.trials[c.UID]
+	if !changed {
+		record = c.trial
+	}
+	edit(&record)
+	p.trials[c.UID] = record
+}
+
+// exhausted reports whether the revision gets no further trial.
+func (u update) exhausted() bool { return u.interruptions > mostRepeats }
+
+func endTime(end *corev1.ContainerStateTerminated) string {
+	return end.FinishedAt.UTC().Format(time.RFC3339)
+}
+
+// excused reports whether the last end of the app container is the fault of its machine. A failure
+// that the controller already knows stays one.
+func (c candidate) excused() bool {
+	switch end := c.app.ended; {
+	case end == nil:
+		return false
+	case c.trial.Excused == endTime(end):
+		return true
+	default:
+		return c.known.Reason != commandFailed &&
+			(c.machine.Silent || c.machine.LastSilence.Covers(end.FinishedAt.Time) || c.restartedWhole())
+	}
+}
+
+// restartedWhole reports whether the sidecar has ended with the app container.
+func (c candidate) restartedWhole() bool {
+	sidecar := lastEnd(podview.SidecarStatus(c.Pod))
+	return sidecar != nil && c.app.ended != nil &&
+		!sidecar.FinishedAt.Add(restartSpread).Before(c.app.ended.FinishedAt.Time)
+}
+
+// rememberExcuse outlasts the controller's memory of the machine.
+func (p *planner) rememberExcuse(c candidate) {
+	if c.alive && c.excused() && c.trial.Excused != endTime(c.app.ended) {
+		p.editTrial(c, func(r *trialRecord) { r.Excused = endTime(c.app.ended) })
+	}
+}
+
+// oldHolder returns the old Pod that has the role, unless a new Pod claims it too.
+func (u update) oldHolder() (candidate, bool) {
+	n := slices.IndexFunc(u.old, func(c candidate) bool { return c.active && !c.machine.Silent })
+	if n < 0 || slices.ContainsFunc(u.current, func(c candidate) bool { return c.active }) {
+		return candidate{}, false
+	}
+	return u.old[n], true
+}
+
+// lostTrial returns a Pod whose trial has begun, while an old Pod has the role again.
+func (u update) lostTrial() (candidate, bool) {
+	n := slices.IndexFunc(u.current, func(c candidate) bool { return c.alive && c.onTrial() })
+	if _, ok := u.oldHolder(); !ok || n < 0 {
+		return candidate{}, false
+	}
+	return u.current[n], true
+}
+
+// askedInVain reports whether an old Pod has the role in a later term than the one that a request ended.
+func (u update) askedInVain(m move) bool {
+	holder, ok := u.oldHolder()
+	return ok && slices.ContainsFunc(u.old, func(c candidate) bool {
+		m.from = c
+		term := c.Annotations[annotations.AskedIn]
+		return m.requested() && term != "" && term != holder.Annotations[annotations.ActiveSince]
+	})
+}
+
+// interrupt records an interruption as soon as its cause is known, and reports whether it has.
+func (p *planner) interrupt(u update, c candidate, cause interruption) bool {
+	holder, _ := u.oldHolder()
+	if !p.lasted(holder.activeSince(), causeKnownAfter) {
+		return false
+	}
+	switch lately := holder.activeSince().Add(-causeKnownAfter); {
+	case c.machine.Silent, c.machine.LastSilence.Until.After(lately):
+		cause = machineSilent
+	case c.restartedWhole() && c.app.ended.FinishedAt.After(lately):
+		cause = podRestarted
+	}
+	p.editTrial(c, func(r *trialRecord) { r.Interruptions = append(slices.Clip(r.Interruptions), cause) })
+	next := "The controller tries again when a new Pod can take over"
+	if u.interruptions >= mostRepeats {
+		next = fmt.Sprintf("That has happened %d times, so the rollout waits, and a Pod of the old revision keeps the "+
+			"role: repair the cause, and run kubectl delete pod --namespace %s %s", u.interruptions+1, c.Namespace, c.Name)
+	}
+	p.interrupted[c.UID] = fmt.Sprintf("The trial of the new revision was interrupted: %s. %s", cause.explain(c), next)
+	return true
+}
