@@ -56,8 +56,11 @@ tolerations: []
 affinity: {}
 # -- Default: spread the controller's Pods over Kubernetes nodes if possible.
 topologySpreadConstraints: []
-# -- PriorityClass of the controller's Pods.
+# -- PriorityClass of the controller's Pods. Empty: see `priorityClass.enabled`.
 priorityClassName: ""
+priorityClass:
+  # -- Create the PriorityClass `podlease` for the controller and the Redis Pods, unless they have a `priorityClassName`. No workload then preempts them, and they preempt nothing.
+  enabled: true
 podDisruptionBudget:
   # -- Let only one controller Pod at a time be evicted. Ignored with one replica, because it would block node drains.
   enabled: true
@@ -203,7 +206,7 @@ quorumDefaults:
     nodeSelector: {}
     # -- Tolerations of the Redis Pods.
     tolerations: []
-    # -- PriorityClass of the Redis Pods.
+    # -- PriorityClass of the Redis Pods. Empty: see `priorityClass.enabled`.
     priorityClassName: ""
     # -- Security context of the Redis Pods.
     # @default -- user 999, not root

@@ -86,6 +86,7 @@ spec:
           name: podlease-controller
       nodeSelector:
         kubernetes.io/os: linux
+      priorityClassName: podlease
       topologySpreadConstraints:
       - topologyKey: kubernetes.io/hostname
         maxSkew: 1

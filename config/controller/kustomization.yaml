@@ -6,4 +6,5 @@ resources:
 - controller_network_policy.yaml
 - controller_pod_disruption_budget.yaml
 - metrics_service.yaml
+- priority_class.yaml
 - webhook_service.yaml

@@ -40,6 +40,7 @@ spec:
         runAsUser: 999
         seccompProfile:
           type: RuntimeDefault
+      priorityClassName: podlease
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:

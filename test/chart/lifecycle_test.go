@@ -265,7 +265,7 @@ func (i installation) policies() []string {
 
 func (i installation) removeAll() {
 	i.helm("uninstall", "podlease", "--ignore-not-found")
-	i.kubectl("delete", keptPolicies+",clusterrole,statefulset,service,poddisruptionbudget", "--wait=false",
+	i.kubectl("delete", keptPolicies+",clusterrole,priorityclass,statefulset,service,poddisruptionbudget", "--wait=false",
 		"--selector=app.kubernetes.io/part-of=podlease")
 	i.admits(withMode(podWith("true", "")))
 }

@@ -51,7 +51,7 @@ func removeAll(ctx context.Context) {
 	GinkgoHelper()
 	removeApplications(ctx)
 	kubectl(ctx, "delete", "mutatingwebhookconfiguration,validatingwebhookconfiguration,clusterrolebinding,clusterrole,"+
-		"validatingadmissionpolicybinding,validatingadmissionpolicy", ofPodlease)
+		"validatingadmissionpolicybinding,validatingadmissionpolicy,priorityclass", ofPodlease)
 	kubectl(ctx, "delete", "rolebinding,role", "--all-namespaces", ofPodlease)
 	kubectl(ctx, "delete", "namespace", system, shop, frontend, "--ignore-not-found")
 	kubectl(ctx, "delete", "persistentvolumes", "--all")

@@ -75,3 +75,12 @@ annotations: {linkerd.io/inject: disabled}
 {{- $default := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 {{ include "podlease.merged" (list $default .) }}
 {{- end -}}
+
+{{/*
+The PriorityClass of Pods, or nothing. Arguments: (list . $priorityClassName).
+With --reuse-values, the values of an earlier release have no priorityClass.
+*/}}
+{{- define "podlease.priorityClassName" -}}
+{{- $enabled := dig "enabled" true ((index . 0).Values.priorityClass | default dict) -}}
+{{ index . 1 | default (ternary "podlease" "" $enabled) }}
+{{- end -}}

@@ -126,7 +126,7 @@ spec:
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.priorityClassName }}
+      {{- with include "podlease.priorityClassName" (list . .Values.priorityClassName) }}
       priorityClassName: {{ . }}
       {{- end }}
       topologySpreadConstraints:

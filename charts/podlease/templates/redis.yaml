@@ -65,7 +65,7 @@ spec:
       {{- end }}
       securityContext:
         {{- include "podlease.podSecurityContext" (list $ $q.deploy.podSecurityContext 999) | nindent 8 }}
-      {{- with $q.deploy.priorityClassName }}
+      {{- with include "podlease.priorityClassName" (list $ $q.deploy.priorityClassName) }}
       priorityClassName: {{ . }}
       {{- end }}
       affinity:
