@@ -108,6 +108,17 @@ spec:
         summary: 'Most sidecars do not reach Redis node {{`{{ $labels.node }}`}}.'
         description: Leases continue as long as a majority of the nodes works. Repair the node before another one fails.
         runbook_url: {{ $runbook }}#redis-node-down
+    - alert: PodleaseRedisPodStranded
+      expr: max by (redis_pod, machine) (podlease_redis_pod_stranded) > 0
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: 'The machine {{`{{ $labels.machine }}`}} is silent, and Kubernetes does not replace its Redis Pod.'
+        description: >-
+          Repair the machine. Or, only when it is switched off for good, run
+          kubectl delete pod --namespace {{ .Release.Namespace }} {{`{{ $labels.redis_pod }}`}} --force.
+          Two running servers with one name can elect two holders.
+        runbook_url: {{ $runbook }}#redis-pod-stranded
     - alert: PodleaseNodeUnfit
       expr: min by (node) (podlease_node_fit) == 0
       for: 5m

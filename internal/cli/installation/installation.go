@@ -32,6 +32,7 @@ const (
 	notChecked              = "not-checked"
 	peerPortClosed          = "peer-port-closed"
 	redisNodeDown           = "redis-node-down"
+	redisPodStranded        = "redis-pod-stranded"
 	redisPodsShareNode      = "redis-pods-share-node"
 	redisQuorumLost         = "redis-quorum-lost"
 	rightsMissing           = "rights-missing"
@@ -58,7 +59,7 @@ func Problems() []string {
 		redisPodsShareNode, redisQuorumLost, rightsMissing, rolloutHangs, secretMissing, serviceSelectsNoPod,
 		sidecarDoesNotAnswer, sidecarDoesNotRun, sidecarMissing, versionsDiffer, webhookCallFailed,
 		webhookMissing, webhookWithoutEndpoints, wrongRoleLabel, serviceHasNoEndpoint, workloadWarning, lockStillPaused,
-		peerPortClosed, leaseNotObeyed, standbysShareMachine,
+		peerPortClosed, leaseNotObeyed, standbysShareMachine, redisPodStranded,
 	}
 }
 

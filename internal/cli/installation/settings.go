@@ -95,7 +95,11 @@ func (e *examination) mayDo(
 func (e *examination) placement(context.Context) (fit string, err error) {
 	var redis []placement.Pod
 	for _, p := range e.components {
-		if r, ok := placement.RedisPod(p.Namespace, p.Name, p.Spec.NodeName, p.Labels); ok && p.DeletionTimestamp == nil {
+		switch r, ok := placement.RedisPod(p.Namespace, p.Name, p.Spec.NodeName, p.Labels); {
+		case ok && podview.Stranded(p): // it needs other advice than a Pod that a deletion can move
+			s := placement.Stranded{Pod: r}
+			e.report(redisPodStranded, survey.Warning, s.Advice(), "%s", s.Found())
+		case ok && p.DeletionTimestamp == nil:
 			redis = append(redis, r)
 		}
 	}

@@ -220,9 +220,10 @@ func (a *app) addControllers() error {
 	lists := &audits.NodeLists{Cached: c, Quorums: a.File.NodeLists(), Events: events,
 		Log: a.log.WithName("node-lists")}
 	lists.Register(metrics.Registry)
-	placement := &audits.Placement{Live: a.live, Namespace: a.Namespace, Events: events,
+	placement := &audits.Placement{Live: a.live, Namespace: a.Namespace, Machines: deadMachines, Events: events,
 		Log: a.log.WithName("placement")}
 	standbys := &audits.Standbys{Cached: c, RoleLabel: role, Events: events, Log: a.log.WithName("standbys")}
+	placement.Register(metrics.Registry)
 	return errors.Join(
 		podcache.IndexPods(context.Background(), a.manager.GetFieldIndexer()),
 		a.namespaces.SetupWithManager(a.manager, a.GracePeriod),

@@ -78,3 +78,20 @@ func Find(pods []Pod) []Shared {
 	}
 	return out
 }
+
+// Stranded is a Redis Pod on a silent machine. Kubernetes never replaces it, and podlease must not:
+// if the machine still runs, two servers have one name, and can elect two holders.
+type Stranded struct{ Pod }
+
+// Found says what is wrong.
+func (s Stranded) Found() string {
+	return fmt.Sprintf("Redis Pod %s is on node %s, whose kubelet is silent: Kubernetes does not replace it",
+		s.Name, s.Node)
+}
+
+// Advice says what to do.
+func (s Stranded) Advice() string {
+	return fmt.Sprintf("repair the machine; or, only when it is switched off for good, "+
+		"run kubectl delete pod --namespace %s %s --force: two running servers with one name can elect two holders",
+		s.Namespace, s.Name)
+}

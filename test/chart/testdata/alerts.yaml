@@ -107,6 +107,7 @@ tests:
   - {series: 'podlease_node_fit{namespace="shop",pod="a",node="0"}', values: 0x60}
   - {series: 'podlease_label_in_sync{namespace="shop",pod="a"}', values: 0x60}
   - {series: 'podlease_missing_sidecar_pods{pod="controller"}', values: 1x60}
+  - {series: 'podlease_redis_pod_stranded{redis_pod="redis-1",machine="b"}', values: 1x60}
   - {series: 'podlease_node_list_jump_pods{pod="controller"}', values: 1x60}
   - {series: 'podlease_certificate_expiry_timestamp_seconds{pod="controller"}', values: 1200000x60}
   promql_expr_test:
@@ -118,6 +119,7 @@ tests:
     - {labels: '{alertname="PodleaseMissingSidecar"}', value: 1}
     - {labels: '{alertname="PodleaseNodeListJump"}', value: 1}
     - {labels: '{alertname="PodleaseNodeUnfit"}', value: 1}
+    - {labels: '{alertname="PodleaseRedisPodStranded"}', value: 1}
 
 - name: the controller does not run
   interval: 30s
