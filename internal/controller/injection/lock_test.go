@@ -50,3 +50,18 @@ func TestDefaultLockThatMayChange(t *testing.T) {
 		}
 	}
 }
+
+func TestAPodThatIsRestoredInAnotherNamespaceGetsALockThere(t *testing.T) {
+	p, elsewhere := pod(), request
+	p.Name, p.OwnerReferences, elsewhere.Namespace = "db-0", ownedBy("apps/v1", "StatefulSet", "db"), "copy"
+	saved := injection.Inject(p, request, settings()).Pod
+	saved.Namespace, saved.OwnerReferences = elsewhere.Namespace, nil
+	r := injection.Inject(saved, elsewhere, settings())
+	if r.Refusal != nil || podview.Flag(r.Pod, "lock") != "copy/db" || r.Pod.Annotations[annotations.Lock] != "copy/db" {
+		t.Errorf("lock %q, refusal %v, want copy/db", r.Lock, r.Refusal)
+	}
+	p.Annotations[annotations.Lock] = "shop/db"
+	if injection.Inject(p, elsewhere, settings()).Refusal == nil {
+		t.Error("a new Pod may name the lock of another namespace")
+	}
+}

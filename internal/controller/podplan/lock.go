@@ -1,6 +1,8 @@
 package podplan
 
 import (
+	"strings"
+
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,6 +25,19 @@ type Request struct {
 	ScheduledAt string
 	// NoSurge means that a rollout of the Pod's Deployment ends a Pod before it starts a new one.
 	NoSurge bool
+}
+
+// followNamespace moves the lock of a Pod that was injected in another namespace, as in the restore
+// of a backup. The rest of the name stays: such a Pod has no owner, but must exclude the Pods that its
+// workload creates.
+func (p *Plan) followNamespace(req Request) {
+	earlier, injected := podview.ReadStatus(p.Pod.Annotations)
+	namespace, name, _ := strings.Cut(earlier.Lock, "/")
+	if injected && earlier.Lock == p.Pod.Annotations[annotations.Lock] && name != "" && namespace != req.Namespace &&
+		!strings.HasPrefix(earlier.Lock, annotations.SharedLocks) {
+		p.Pod.Annotations[annotations.Lock] = req.Namespace + "/" + name
+		p.Explain("lock %s/%s: the Pod comes from namespace %s", req.Namespace, name, namespace)
+	}
 }
 
 func (p *Plan) chooseLock(req Request) {

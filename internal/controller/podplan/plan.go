@@ -79,6 +79,7 @@ type Plan struct {
 // Resolve makes the plan for a Pod that asks for the sidecar.
 func Resolve(pod *corev1.Pod, req Request, inst podsettings.Installation) *Plan {
 	p := &Plan{Outline: OutlineOf(pod), RoleLabel: cmp.Or(inst.RoleLabel, annotations.Role)}
+	p.followNamespace(req)
 	meta := podsettings.Metadata{Namespace: req.Namespace, Annotations: p.Pod.Annotations, Labels: pod.Labels}
 	if p.Set, p.Warnings, p.Errors = podsettings.Parse(meta, inst); p.Set != nil {
 		p.decide(req)
