@@ -44,7 +44,8 @@ func (n *Namespaces) bind(ctx context.Context, namespace, role string, pods []in
 	}
 	otherRole := exists && (binding.RoleRef.Kind != "ClusterRole" || binding.RoleRef.Name != role)
 	if n.ManageRBAC && !otherRole {
-		return n.writeBinding(ctx, key, binding, byAccount, lacking)
+		wait, err := n.writeBinding(ctx, key, binding, byAccount, lacking)
+		return n.reportRefusal(pods, wait, err)
 	}
 	for _, account := range lacking {
 		missing := missingBinding(key, account, exists)

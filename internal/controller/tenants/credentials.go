@@ -131,7 +131,7 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 		n.report(pods, missing)
 		return 0, nil
 	}
-	return 0, err
+	return n.reportRefusal(pods, 0, err)
 }
 
 // credentials returns the content of the quorum's Secret for a namespace. It returns nil if the

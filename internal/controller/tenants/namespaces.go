@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -42,6 +43,10 @@ const (
 	parallelNamespaces = 4
 	// staleRetry is the wait after a conflict. By then, the cache usually has the latest object.
 	staleRetry = 20 * time.Millisecond
+	// refusalRetry is the wait after a refusal. No watch shows when a quota or a policy changes.
+	refusalRetry = 10 * time.Second
+	// longestRefusal keeps an event within the API server's limit of 1024 bytes.
+	longestRefusal = 600
 )
 
 // Namespaces creates the objects that sidecars need in the namespaces of injected Pods: rights, and
@@ -232,6 +237,21 @@ func (n *Namespaces) report(pods []injectedPod, missing *MissingError) {
 	}
 	n.Log.Info("object missing in a namespace", "namespace", pods[0].Namespace, "pods", len(pods),
 		"reason", missing.Error())
+}
+
+// reportRefusal tells the Pods if a quota or a policy has refused an object that they need. It passes
+// other results on.
+func (n *Namespaces) reportRefusal(pods []injectedPod, wait time.Duration, err error) (time.Duration, error) {
+	refused := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
+	if !refused || len(pods) == 0 || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		return wait, err
+	}
+	reason := err.Error()
+	n.report(pods, &MissingError{
+		Object: "an object that the API server refuses",
+		Remedy: strings.ToValidUTF8(reason[:min(len(reason), longestRefusal)], "") + ": change the quota or the policy",
+	})
+	return refusalRetry, nil
 }
 
 // OwnLabels returns the labels of the objects that the controller creates.
