@@ -562,6 +562,7 @@ linters:
           files: ["**/internal/cli/installation/*.go", "!$test"]
           allow:
             - $gostd
+            - sigs.k8s.io/yaml
             - github.com/podlease/podlease/internal/pod/annotations$
             - github.com/podlease/podlease/internal/cli/cluster$
             - github.com/podlease/podlease/internal/cli/survey$

@@ -54,6 +54,7 @@ func runStories(t *testing.T, admin kubernetes.Interface) {
 		"an upgrade keeps the authority that the controller wrote":              keepsAuthority,
 		"an upgrade keeps the name and the volumes of running Redis Pods":       keepsStatefulSet,
 		"an upgrade cannot start a second set of Redis nodes":                   refusesRename,
+		"an upgrade changes a quorum by one node at most":                       refusesJump,
 	} {
 		t.Run(name, func(t *testing.T) {
 			i := installation{NewWithT(t), t, admin}
@@ -213,6 +214,16 @@ func refusesRename(i installation) {
 	i.Expect(i.tryInstall(chart, rename)).To(namesBoth, "the new Pods would have two budgets")
 	i.kubectl("delete", "poddisruptionbudget", old)
 	i.install(chart, rename)
+}
+
+func refusesJump(i installation) {
+	const replicas = "--set=quorums.default.deploy.replicas="
+	nameTheSteps := MatchError(ContainSubstring("docs/redis.md#change-the-nodes"))
+	i.install(chart)
+	i.Expect(i.tryInstall(chart, replicas+"5")).To(nameTheSteps)
+	i.Expect(i.tryInstall(chart, replicas+"1")).To(nameTheSteps)
+	i.install(chart, replicas+"4")
+	i.install(chart, replicas+"5")
 }
 
 // installation is the release "podlease" on the API server of KUBECONFIG.

@@ -49,6 +49,24 @@ budget: Kubernetes evicts no Pod that has two. Arguments: (list . $quorumName $q
 {{- end -}}
 {{- end -}}
 
+{{/*
+Stops an upgrade that changes a quorum by more than one node (rule 20). Sidecars have the controller's list,
+whatever size a user has given the StatefulSet since. Arguments: (list . $quorumName $quorum).
+*/}}
+{{- define "podlease.checkReplicas" -}}
+{{- $root := index . 0 -}}
+{{- $q := index . 2 -}}
+{{- $config := lookup "v1" "ConfigMap" $root.Release.Namespace (include "podlease.controller" $root) | dig "data" "config.yaml" "" | fromYaml -}}
+{{- $installed := dig "quorums" (index . 1) dict $config -}}
+{{- if eq (dig "aclSecretName" "" $installed) $q.aclSecretName -}}
+{{- $have := len $installed.nodes -}}
+{{- $want := len $q.nodes -}}
+{{- if gt (sub (max $have $want) (min $have $want)) 1 -}}
+{{- fail (printf "quorums.%s.deploy.replicas: you ask for %d, but the quorum has %d nodes, so the webhook would refuse each new Pod of a running lock: change one node at a time, as in %s/blob/main/docs/redis.md#change-the-nodes" (index $ 1) $want $have $root.Chart.Home) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Stops an upgrade that the API server would refuse halfway. Arguments: (list . $quorumName $quorum). */}}
 {{- define "podlease.checkPersistence" -}}
 {{- $q := index . 2 -}}

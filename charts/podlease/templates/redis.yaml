@@ -8,6 +8,7 @@
 {{- $component := printf "redis-%s" $name }}
 {{- $selector := include "podlease.selector" (list $ $component) }}
 {{- include "podlease.checkName" (list $ $name $q) }}
+{{- include "podlease.checkReplicas" (list $ $name $q) }}
 {{- include "podlease.checkPersistence" (list $ $name $q) }}
 ---
 apiVersion: v1
