@@ -101,6 +101,7 @@ func (e *examination) review(w cluster.Workload, facts review.Cluster) {
 var tradeOffs = []podplan.FindingKind{
 	podplan.WaitTimesOut, podplan.TrialGap, podplan.PortNotForwarded, podplan.MeshRedirect, podplan.MetricsForwarded,
 	podplan.CapabilitiesLost, podplan.ReadinessIgnored,
+	podplan.LongStop, podplan.SidecarCounts,
 }
 
 func (e *examination) addFindings(subject string, findings []podplan.Finding) {

@@ -21,6 +21,8 @@ const (
 	ReachesStandbys  FindingKind = "service-reaches-standbys"
 	WaitTimesOut     FindingKind = "wait-times-out"
 	TrialGap         FindingKind = "trial-gap"
+	LongStop         FindingKind = "stop-exceeds-deadline"
+	SidecarCounts    FindingKind = "autoscaler-counts-sidecar"
 	MeshRedirect     FindingKind = "mesh-redirect"
 	UpdateStalls     FindingKind = "update-stalls"
 	LeaseNotObeyed   FindingKind = "lease-not-obeyed"

@@ -33,7 +33,7 @@ func (w Workload) Findings(c Cluster) []podplan.Finding {
 		return w.misplaced()
 	}
 	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),
-		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c), w.forwarding(c), w.loadBalancers(c),
+		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c), w.longStop(), w.forwarding(c), w.loadBalancers(c),
 		w.lostCapabilities())
 }
 

@@ -13,6 +13,7 @@ import (
 	admissionv1 "k8s.io/api/admission/v1"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -233,6 +234,23 @@ var _ = Describe("podlease doctor", func() {
 			HaveField("Advice", ContainSubstring("kubectl scale deployment --replicas 2 --selector")),
 		))
 		Expect(d.Set).NotTo(ContainElement(HaveField("Found", ContainSubstring("bad/fits"))))
+	}, SpecTimeout(timeout))
+
+	It("names an autoscaler that counts the sidecar", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "scaled")
+		createDeployment(ctx, ns, "busy", func(d *appsv1.Deployment) {
+			d.Spec.Template.Annotations = map[string]string{"podlease.io/mode": "ask"}
+		})
+		_, err := admin.AutoscalingV1().HorizontalPodAutoscalers(ns).Create(ctx, &autoscalingv1.HorizontalPodAutoscaler{
+			ObjectMeta: metav1.ObjectMeta{Name: "busy"},
+			Spec: autoscalingv1.HorizontalPodAutoscalerSpec{
+				ScaleTargetRef: autoscalingv1.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "busy"},
+				MaxReplicas:    3, TargetCPUUtilizationPercentage: new(int32(70)),
+			},
+		}, metav1.CreateOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		Expect(diagnose(podlease(ctx, "doctor", "-o=json")).Set).To(ContainElement(
+			HaveField("Advice", ContainSubstring("ContainerResource"))))
 	}, SpecTimeout(timeout))
 
 	It("reports a webhook that the API server cannot call", func(ctx SpecContext) {

@@ -1,0 +1,26 @@
+package review
+
+import (
+	"fmt"
+
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+
+	"github.com/podlease/podlease/internal/controller/podplan"
+)
+
+// Autoscaled checks an autoscaler, if it is the workload's. The utilization of a whole Pod includes
+// the requests of the idle sidecar, so a saturated app can stay below the target.
+func (w Workload) Autoscaled(a *autoscalingv2.HorizontalPodAutoscaler) []podplan.Finding {
+	if ref := a.Spec.ScaleTargetRef; !w.WantsSidecar() || a.Namespace != w.Namespace || ref.Kind != w.Kind ||
+		ref.Name != w.Name || replicas(a.Spec.MinReplicas) >= a.Spec.MaxReplicas {
+		return nil
+	}
+	for _, m := range a.Spec.Metrics {
+		if m.Resource != nil && m.Resource.Target.Type == autoscalingv2.UtilizationMetricType {
+			return podplan.Found(podplan.SidecarCounts,
+				fmt.Sprintf("use a metric of the type ContainerResource for container %q", w.AppName()),
+				"the autoscaler %s counts the sidecar's %s too, so it scales late or never", a.Name, m.Resource.Name)
+		}
+	}
+	return nil
+}
