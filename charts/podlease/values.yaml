@@ -228,6 +228,10 @@ rbac:
   # -- Create the RoleBinding podlease-sidecar in the namespaces of injected Pods. With `false`, you create it.
   manage: true
 
+heartbeats:
+  # -- Let the controller watch the Leases of kubelets, through a Role in `kube-node-lease`. Without them, it notices a dead machine only when Kubernetes does.
+  enabled: true
+
 admissionPolicy:
   # -- Install the ValidatingAdmissionPolicies. They limit what a stolen token of a sidecar or of the controller can do, and who can change the role label. After an uninstall, they refuse new Pods that ask for the sidecar.
   enabled: true

@@ -218,3 +218,8 @@ webhook:
   dnsNames:
   - {{ include "podlease.fullname" . }}-webhook.{{ .Release.Namespace }}.svc
 {{- end -}}
+
+{{/* Not empty if the controller watches kubelets. With --reuse-values, earlier releases lack the value. */}}
+{{- define "podlease.heartbeats" -}}
+{{- if dig "enabled" true (.Values.heartbeats | default dict) }}true{{ end -}}
+{{- end -}}

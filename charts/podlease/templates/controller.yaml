@@ -80,6 +80,9 @@ spec:
         - --drain={{ .Values.controller.drain }}
         - --log-level={{ .Values.controller.logLevel }}
         - --log-format={{ .Values.controller.logFormat }}
+        {{- if not (include "podlease.heartbeats" .) }}
+        - --heartbeats=false
+        {{- end }}
         {{- range .Values.controller.extraArgs }}
         - {{ . | quote }}
         {{- end }}

@@ -163,6 +163,7 @@ subjects:
 - kind: ServiceAccount
   name: {{ include "podlease.serviceAccount" . }}
   namespace: {{ .Release.Namespace }}
+{{- if include "podlease.heartbeats" . }}
 ---
 # The heartbeats of kubelets, to take the Pods of a dead machine out of their Services.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -194,3 +195,4 @@ subjects:
 - kind: ServiceAccount
   name: {{ include "podlease.serviceAccount" . }}
   namespace: {{ .Release.Namespace }}
+{{- end }}

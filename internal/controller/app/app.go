@@ -211,6 +211,11 @@ func (a *app) addControllers() error {
 	events := a.manager.GetEventRecorder(config.Program)
 	deadMachines := &machines.Controller{Cached: c, Live: a.live, RoleLabel: role, Events: events,
 		Log: a.log.WithName("machines")}
+	if a.Heartbeats { // otherwise it knows only what Kubernetes says about Pods
+		if err := deadMachines.SetupWithManager(a.manager); err != nil {
+			return err
+		}
+	}
 	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, Machines: deadMachines, RoleLabel: role,
 		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: a.namespaces.MayUse}, Events: events,
 		Log: a.log.WithName("roles")}
@@ -229,7 +234,6 @@ func (a *app) addControllers() error {
 		a.namespaces.SetupWithManager(a.manager, a.GracePeriod),
 		conflicts.IndexPods(context.Background(), a.manager.GetFieldIndexer()),
 		writer.SetupWithManager(a.manager, metrics.Registry),
-		deadMachines.SetupWithManager(a.manager),
 		a.manager.Add(missing),
 		a.manager.Add(lists),
 		a.manager.Add(placement),

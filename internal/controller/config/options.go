@@ -25,6 +25,7 @@ type Options struct {
 	HealthListen   string
 	MetricsListen  string
 	LeaderElection bool
+	Heartbeats     bool
 	Drain          time.Duration
 	Lifetimes      certificates.Lifetimes
 	ReadInterval   time.Duration
@@ -55,6 +56,8 @@ func NewOptions() (*Options, *settings.Flags) {
 		Usage: "address of /metrics"})
 	f.Bool(&o.LeaderElection, true, settings.Flag{Name: "leader-election",
 		Usage: "run the controllers in only one replica; every replica serves the webhooks"})
+	f.Bool(&o.Heartbeats, true, settings.Flag{Name: "heartbeats",
+		Usage: "watch the Leases of kubelets, to notice a dead machine before Kubernetes does"})
 	f.Duration(&o.Drain, 10*time.Second, settings.Flag{Name: "drain", Allowed: "a duration from 0s to 5m",
 		Usage: "how long the webhooks keep answering after SIGTERM, because API servers still send requests"})
 	o.addLifetimes(f)
