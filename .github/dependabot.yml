@@ -12,3 +12,8 @@ updates:
   - package-ecosystem: docker
     directory: /
     schedule: {interval: weekly}
+  # After an update, run: go test ./test/chart -update && make chart-readme
+  - package-ecosystem: docker
+    directory: /charts/podlease
+    schedule: {interval: weekly}
+    allow: [{dependency-name: "*redis"}]
