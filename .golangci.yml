@@ -399,6 +399,7 @@ linters:
             - "**/internal/controller/machines/*.go"
             - "**/internal/controller/podcache/*.go"
             - "**/internal/controller/roles/*.go"
+            - "**/internal/controller/spread/*.go"
             - "**/internal/controller/tenants/*.go"
             - "**/internal/controller/webhook/*.go"
             - "**/internal/controller/webhook/certificates/*.go"

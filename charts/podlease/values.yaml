@@ -190,6 +190,8 @@ quorumDefaults:
     minReadySeconds: 45
     # -- Place the Redis Pods of a quorum on different Kubernetes nodes: `soft` (if possible) or `hard` (always).
     antiAffinity: soft
+    # -- Let the controller evict a Redis Pod that shares a Kubernetes node with another one, when a node is free. Without persistence, the restart forgets the records of scheduled runs on that Redis node.
+    spread: true
     # -- Default: spread the Redis Pods over zones if possible. A constraint without `labelSelector` selects the Pods of its quorum.
     topologySpreadConstraints: []
     # -- Annotations of the Redis Pods.

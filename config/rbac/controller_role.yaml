@@ -22,3 +22,10 @@ rules:
   resources: [leases]
   verbs: [get, update, patch]
   resourceNames: [podlease-controller]
+- apiGroups: [""] # to move a Redis Pod that shares its machine with another one
+  resources: [pods/eviction]
+  verbs: [create]
+  resourceNames:
+  - podlease-redis-default-0
+  - podlease-redis-default-1
+  - podlease-redis-default-2

@@ -9,6 +9,8 @@ metadata:
     app.kubernetes.io/instance: podlease
     app.kubernetes.io/name: podlease
     app.kubernetes.io/part-of: podlease
+  annotations:
+    podlease.io/spread: "true"
 spec:
   serviceName: podlease-redis-default
   replicas: 3

@@ -116,7 +116,7 @@ func specsOfFailures() {
 			v.expectExclusion()
 		}, SpecTimeout(4*timeout))
 
-	It("Redis Pods that share a node after a drain are reported, with the command that separates them",
+	It("Redis Pods that share a node after a drain are reported, and return to different nodes",
 		func(ctx context.Context) {
 			podlease := buildTool(ctx)
 			doctor := func() string {
@@ -134,16 +134,24 @@ func specsOfFailures() {
 			kubectl(ctx, "drain", node, "--pod-selector=statefulset.kubernetes.io/pod-name="+moved, "--delete-emptydir-data",
 				"--timeout=2m")
 			redisReady(ctx)
-			kubectl(ctx, "uncordon", node)
 			advice := "kubectl delete pod --namespace " + system + " " + moved
 			Eventually(doctor).WithContext(ctx).WithTimeout(10 * time.Second).Should(ContainSubstring(advice))
 			Eventually(workload{namespace: system}.events).WithArguments(ctx, moved).WithTimeout(timeout).
 				Should(ContainElement(And(HavePrefix("RedisPodsShareNode: "), ContainSubstring(advice))))
 
-			kubectl(ctx, strings.Fields(advice)[1:]...)
+			kubectl(ctx, "uncordon", node)
+			Eventually(func() (string, error) {
+				pods, err := client.CoreV1().Pods(system).List(ctx, metav1.ListOptions{
+					LabelSelector: "app.kubernetes.io/component=redis-default", FieldSelector: "spec.nodeName=" + node,
+				})
+				if err != nil || len(pods.Items) == 0 {
+					return "", err
+				}
+				return pods.Items[0].Name, nil
+			}).WithContext(ctx).WithTimeout(timeout).ShouldNot(BeEmpty(), "a Redis Pod returns to "+node)
 			redisReady(ctx)
 			Expect(doctor()).NotTo(ContainSubstring("redis-pods-share-node"))
-		}, SpecTimeout(3*timeout))
+		}, SpecTimeout(4*timeout))
 }
 
 // crash kills the process of a Pod's app container whenever it runs, until ctx ends.

@@ -121,6 +121,7 @@
 {{- end -}}
 {{- end -}}
 {{- $_ := set $q.deploy "enabled" $enabled -}}
+{{- $_ := set $q.deploy "spread" (and $enabled (dig "spread" true $q.deploy)) -}}
 {{- $_ := set $out $name $q -}}
 {{- end -}}
 {{- toJson $out -}}

@@ -146,6 +146,17 @@ rules:
   resources: [leases]
   verbs: [get, update, patch]
   resourceNames: [podlease-controller]
+{{- range $q := include "podlease.quorums" . | fromJson }}
+{{- if $q.deploy.spread }}
+- apiGroups: [""] # to move a Redis Pod that shares its machine with another one
+  resources: [pods/eviction]
+  verbs: [create]
+  resourceNames:
+  {{- range until (len $q.nodes) }}
+  - {{ $q.redis }}-{{ . }}
+  {{- end }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

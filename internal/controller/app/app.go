@@ -17,6 +17,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -39,6 +40,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/controller/roles"
+	"github.com/podlease/podlease/internal/controller/spread"
 	"github.com/podlease/podlease/internal/controller/tenants"
 	"github.com/podlease/podlease/internal/controller/webhook/certificates"
 	"github.com/podlease/podlease/internal/pod/pauses"
@@ -119,7 +121,7 @@ func newScheme() *runtime.Scheme {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		corev1.AddToScheme, appsv1.AddToScheme, batchv1.AddToScheme, rbacv1.AddToScheme,
-		admissionregistrationv1.AddToScheme, metav1.AddMetaToScheme,
+		admissionregistrationv1.AddToScheme, policyv1.AddToScheme, metav1.AddMetaToScheme,
 	} {
 		if err := add(s); err != nil {
 			panic(err) // a programming error: two kinds have the same name
@@ -238,5 +240,20 @@ func (a *app) addControllers() error {
 		a.manager.Add(lists),
 		a.manager.Add(placement),
 		a.manager.Add(standbys),
+		a.addSpreaders(deadMachines),
 	)
+}
+
+// addSpreaders covers the quorums that the chart deploys. Each StatefulSet has the name of its Secret.
+func (a *app) addSpreaders(m *machines.Controller) (err error) {
+	for name, q := range a.namespaces.Quorums {
+		if q.Users == nil {
+			continue
+		}
+		err = errors.Join(err, a.manager.Add(&spread.Spreader{
+			Quorum: name, StatefulSet: q.Users.Secret, AllAnswer: q.Users.AllAnswer, Cached: a.manager.GetClient(),
+			Live: a.live, Machines: m, Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("spread"),
+		}))
+	}
+	return err
 }

@@ -65,6 +65,7 @@ type RedisUsers struct {
 	wanted    map[string]bool // namespaces that need a user
 	given     map[string]bool // true if the nodes have the namespace's user, false if the file is full
 	keys      quorumKeys      // the keys of the last complete update
+	answered  time.Time       // when all nodes accepted the users; zero if one has failed since
 	rotatedAt time.Time       // when the nodes first accepted the keys beside the previous ones, or zero
 }
 
@@ -124,6 +125,13 @@ func (u *RedisUsers) Has(namespace string) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.wanted[namespace]
+}
+
+// AllAnswer reports whether all nodes have answered in the latest update, and that one is recent.
+func (u *RedisUsers) AllAnswer() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return time.Since(u.answered) < 2*usersEvery
 }
 
 // Remove removes a namespace's user, and disconnects its clients.
@@ -228,6 +236,11 @@ func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users re
 		})
 	}
 	calls.Wait()
+	u.mu.Lock()
+	if u.answered = time.Now(); errors.Join(errs...) != nil {
+		u.answered = time.Time{}
+	}
+	u.mu.Unlock()
 	accepted := false
 	var refusals []error
 	for i, err := range errs {

@@ -66,6 +66,9 @@ const (
 	Conflict  = Prefix + "conflict"
 )
 
+// Spread is the annotation by which the chart lets the controller move the Pods of a Redis StatefulSet.
+const Spread = Prefix + "spread"
+
 // SharedLocks begins the names of locks that several namespaces share. No namespace has such a
 // name.
 const SharedLocks = "_shared/"

@@ -1,0 +1,158 @@
+package spread
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-logr/logr"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/podlease/podlease/internal/controller/machines"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/nodelist"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+const (
+	// interval is the time between two checks, and the limit for one.
+	interval = 30 * time.Second
+	// pageSize bounds the memory for one reply of the API server, in Kubernetes nodes.
+	pageSize = 50
+)
+
+// Spreader evicts one Redis Pod of a quorum at a time, if its StatefulSet has podlease.io/spread.
+type Spreader struct {
+	Quorum      string
+	StatefulSet types.NamespacedName
+	// Cached has the injected Pods.
+	Cached   client.Reader
+	Live     client.Client
+	Machines *machines.Controller
+	// AllAnswer reports whether all Redis nodes of the quorum have just answered.
+	AllAnswer func() bool
+	Events    events.EventRecorder
+	Log       logr.Logger
+
+	last attempt
+}
+
+// Start checks the quorum until ctx ends.
+func (s *Spreader) Start(ctx context.Context) error {
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		limited, cancel := context.WithTimeout(ctx, interval)
+		defer cancel()
+		if err := s.check(limited); err != nil && ctx.Err() == nil {
+			s.Log.Error(err, "redis pods not spread over machines", "quorum", s.Quorum)
+		}
+	}, interval)
+	return nil
+}
+
+func (s *Spreader) check(ctx context.Context) (err error) {
+	q := quorum{set: &appsv1.StatefulSet{}}
+	err = s.Live.Get(ctx, s.StatefulSet, q.set)
+	if err != nil || q.set.Annotations[annotations.Spread] != annotations.True {
+		return client.IgnoreNotFound(err)
+	}
+	if q.pods, err = s.podsOf(ctx, q.set); err != nil {
+		return err
+	}
+	if crowded(q.pods) != nil {
+		if q.usable, err = s.usableNodes(ctx, &q.set.Spec.Template.Spec); err != nil {
+			return err
+		}
+	}
+	var pod *corev1.Pod
+	if pod, s.last = q.next(s.last); pod == nil {
+		return nil
+	}
+	if safe, err := s.toleratesRestart(ctx, q); !safe {
+		return err
+	}
+	return s.evict(ctx, pod, q.free())
+}
+
+func (s *Spreader) podsOf(ctx context.Context, set *appsv1.StatefulSet) (pods []*corev1.Pod, err error) {
+	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
+	if err != nil {
+		return nil, fmt.Errorf("read the selector of StatefulSet %s: %w", set.Name, err)
+	}
+	list, selected := &corev1.PodList{}, client.MatchingLabelsSelector{Selector: selector}
+	if err := s.Live.List(ctx, list, client.InNamespace(set.Namespace), selected); err != nil {
+		return nil, fmt.Errorf("list the Pods of StatefulSet %s: %w", set.Name, err)
+	}
+	for i := range list.Items {
+		pods = append(pods, &list.Items[i])
+	}
+	return pods, nil
+}
+
+func (s *Spreader) usableNodes(ctx context.Context, pod *corev1.PodSpec) (names []string, err error) {
+	for next := ""; ; {
+		var page corev1.NodeList
+		err := s.Live.List(ctx, &page, client.MatchingLabels(pod.NodeSelector), client.Limit(pageSize), client.Continue(next))
+		if err != nil {
+			return nil, fmt.Errorf("list Kubernetes nodes: %w", err)
+		}
+		for i := range page.Items {
+			if accepts(&page.Items[i], pod) {
+				names = append(names, page.Items[i].Name)
+			}
+		}
+		if next = page.Continue; next == "" {
+			slices.Sort(names)
+			return names, nil
+		}
+	}
+}
+
+// toleratesRestart knows more than the Ready conditions, which outlast a dead machine by about 50 s.
+// While a quorum grows, sidecars may also have a list of only two nodes.
+func (s *Spreader) toleratesRestart(ctx context.Context, q quorum) (bool, error) {
+	if !s.AllAnswer() || slices.ContainsFunc(q.pods, func(pod *corev1.Pod) bool { return s.Machines.Of(pod).Silent }) {
+		return false, nil
+	}
+	users := &corev1.PodList{}
+	if err := s.Cached.List(ctx, users, client.UnsafeDisableDeepCopy); err != nil {
+		return false, fmt.Errorf("list injected Pods: %w", err)
+	}
+	for i := range users.Items {
+		pod := &users.Items[i]
+		status, _ := podview.ReadStatus(pod.Annotations)
+		nodes := nodelist.Of(pod).Nodes
+		if status.Quorum == s.Quorum && nodes != "" && strings.Count(nodes, ",")+1 < leastNodes && !podview.Finished(pod) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// evict leaves the last word to the disruption budget, because a drain may begin at the same moment.
+func (s *Spreader) evict(ctx context.Context, pod *corev1.Pod, free []string) error {
+	samePod := &metav1.Preconditions{UID: &pod.UID}
+	err := s.Live.SubResource("eviction").Create(ctx, pod,
+		&policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{Preconditions: samePod}})
+	switch {
+	case apierrors.IsTooManyRequests(err), apierrors.IsConflict(err), apierrors.IsNotFound(err):
+		return nil // the next check decides again
+	case err != nil:
+		return fmt.Errorf("evict Pod %s/%s: %w", pod.Namespace, pod.Name, err)
+	}
+	s.last = free
+	s.Log.Info("redis pod evicted", "pod", pod.Name, "node", pod.Spec.NodeName, "freeNodes", len(free))
+	s.Events.Eventf(pod, nil, corev1.EventTypeNormal, "RedisPodMoved", "Evict",
+		"The controller evicts the Pod, because it shares node %s with another Redis Pod of its quorum, and node %s has none",
+		pod.Spec.NodeName, free[0])
+	return nil
+}
