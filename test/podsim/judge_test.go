@@ -46,7 +46,7 @@ func (c *command) watch() {
 
 // excused reports whether podlease exec cannot kill the command.
 func (c *command) excused() bool {
-	unheard := c.unheardAt > c.exitedAt-permits.Patience(c.times.TTL)
+	unheard := max(c.unheardAt, c.keeper.guardedAt) > c.exitedAt-permits.Patience(c.times.TTL)
 	return c.now < c.keeper.guardedAt || c.unkillable && !c.main && unheard
 }
 
