@@ -94,7 +94,7 @@ func expectOnlyKnownBreaks(r release.Release, kind string, found []string) {
 			r.Name, strings.Join(broken, "\n")))
 	}
 	if repaired := without(known, found); len(repaired) > 0 {
-		Fail(fmt.Sprintf("these work again: remove them from %s and from docs/upgrade.md:\n%s",
+		Fail(fmt.Sprintf("these work again: remove them from %s and from docs/upgrade:\n%s",
 			file, strings.Join(repaired, "\n")))
 	}
 }
