@@ -17,9 +17,10 @@ func managedByHelm(o metav1.Object) bool {
 
 // What a step needs if it is a change of values.
 const (
-	// Server-side apply cannot remove the limits that the API server has added, and it refuses to
-	// change a field that kubectl has set.
-	helmStrategy = "run this patch first, and then set the same in the values. Helm 4 may refuse a new strategy."
+	// Server-side apply cannot remove the limits that the API server has added to a RollingUpdate. A
+	// patch could, but Helm 4 would then refuse each later change of the patch's fields.
+	helmRecreate = "give Helm 4 --server-side=false, or it refuses this strategy. Later upgrades keep that setting " +
+		"until you give --server-side=true."
 	helmService  = "if the chart has no value for this, use a post-renderer, or add no standby. An upgrade may undo " +
 		"a patch, and standbys would then refuse clients."
 )
@@ -29,6 +30,15 @@ func (p *planner) withHelm(note string) {
 	if managedByHelm(p.Workload) {
 		p.Steps[len(p.Steps)-1].Helm = note
 	}
+}
+
+// patchBack is patch for the way back. Under Helm's name, the patched fields return to Helm 4 at its
+// next rollback or client-side upgrade. Under kubectl's name, they would conflict for ever.
+func (p *planner) patchBack(t target, patch Tree) string {
+	if managedByHelm(p.Workload) {
+		return p.patch(t, patch, "--field-manager=helm")
+	}
+	return p.patch(t, patch)
 }
 
 // helmCheck is for the annotations. A chart ignores a value that it does not know, and standbys

@@ -43,8 +43,9 @@ func autoscalerTarget(a metav1.Object) target {
 }
 
 // patch returns the command for a merge patch.
-func (p *planner) patch(t target, patch Tree) string {
-	return p.kubectl("patch", string(t), "--type=merge", "-p", compactJSON(patch))
+func (p *planner) patch(t target, patch Tree, flags ...string) string {
+	return p.kubectl(slices.Concat([]string{"patch", string(t), "--type=merge"}, flags,
+		[]string{"-p", compactJSON(patch)})...)
 }
 
 // merge is patch for the steps to podlease, which change the future.

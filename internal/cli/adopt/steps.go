@@ -119,7 +119,7 @@ func (p *planner) replacePods() {
 	if apart && p.shape.deployment != nil && !p.shape.recreates() {
 		p.step("Set the strategy Recreate. An old Pod obeys no lease, so it must end before a new one starts.",
 			p.merge(p.workload(), nest("spec.strategy", recreate())))
-		p.withHelm(helmStrategy)
+		p.withHelm(helmRecreate)
 	}
 	if p.reach == byForwarder {
 		p.namePorts()
@@ -177,7 +177,6 @@ func (p *planner) roll(apart bool) {
 	if p.shape.deployment != nil && !apart && !p.shape.recreates() {
 		p.step("Let a rollout go on with one Ready Pod. A standby is never Ready.",
 			p.merge(p.workload(), nest("spec.strategy", p.strategy(p.shape.replicas))))
-		p.withHelm(helmStrategy)
 	}
 	p.annotate(text, p.awaitPods("--for=delete", "!"+annotations.Injected), // rollout status would wait forever
 		p.kubectl("wait", string(p.workload()),
@@ -249,9 +248,6 @@ func (p *planner) addStandbys(running int32, apart bool) {
 	}
 	if len(commands) > 0 {
 		p.step(text+"Only the active Pod now does the app's work.", commands...)
-	}
-	if spec["strategy"] != nil {
-		p.withHelm(helmStrategy)
 	}
 	p.pinAutoscaler(replicas, "More replicas would only be more standbys, and one replica has none.")
 }

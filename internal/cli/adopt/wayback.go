@@ -27,11 +27,11 @@ func (p *planner) planWayBack() {
 		back(restore, p.undo()...)
 	default:
 		stop, start := p.stopAndStart(p.shape.replicas)
-		stops := []string{p.patch(p.workload(), stop), p.awaitPods("--for=delete")}
-		starts := []string{p.patch(p.workload(), start)}
+		stops := []string{p.patchBack(p.workload(), stop), p.awaitPods("--for=delete")}
+		starts := []string{p.patchBack(p.workload(), start)}
 		if p.shape.deletesClaims() {
-			stops = append([]string{p.patch(p.workload(), whenScaled("Retain"))}, stops...)
-			starts = append(starts, p.patch(p.workload(), whenScaled("Delete")))
+			stops = append([]string{p.patchBack(p.workload(), whenScaled("Retain"))}, stops...)
+			starts = append(starts, p.patchBack(p.workload(), whenScaled("Delete")))
 		}
 		back("End all Pods. Without podlease, each Pod works, so none may start beside one of these.", stops...)
 		back(restore, p.undo()...)
@@ -45,11 +45,11 @@ func (p *planner) planWayBack() {
 		back(fmt.Sprintf("Restore the least and the most replicas of %s %s.", owner.Kind, owner.Name))
 	} else if p.pinned > 0 {
 		limits := Tree{"minReplicas": a.Spec.MinReplicas, "maxReplicas": a.Spec.MaxReplicas}
-		back("Restore the autoscaler.", p.patch(autoscalerTarget(a), nest("spec", limits)))
+		back("Restore the autoscaler.", p.patchBack(autoscalerTarget(a), nest("spec", limits)))
 	}
 	if managedByHelm(p.Workload) {
-		back("Now restore the chart's values, or run helm rollback. Before these steps, a rollback to a revision " +
-			"without podlease would run the app twice, and Helm 4 might refuse its strategy.")
+		back("Only now run helm rollback, or upgrade with the old values: for that, give Helm 4 --server-side=false. " +
+			"Before these steps, a revision without podlease would run the app twice.")
 	}
 }
 
@@ -80,10 +80,10 @@ func (p *planner) undo() []string {
 		unstructured.RemoveNestedField(patch, "spec", "strategy")
 		overlay(patch, nest("spec.strategy", p.strategyOfToday()))
 	}
-	commands := []string{p.patch(p.workload(), patch)}
+	commands := []string{p.patchBack(p.workload(), patch)}
 	for _, s := range p.services {
 		if p.stopsStandbys() && !p.shape.batch() && p.reachesStandbys(s) {
-			commands = append(commands, p.patch(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))
+			commands = append(commands, p.patchBack(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))
 		}
 	}
 	return commands
