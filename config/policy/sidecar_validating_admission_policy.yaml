@@ -33,7 +33,7 @@ spec:
   - name: oldAnnotations
     expression: oldObject.metadata.?annotations.orValue({})
   - name: ours
-    expression: "['podlease.io/fencing-token', 'podlease.io/active-since', 'podlease.io/reason', 'controller.kubernetes.io/pod-deletion-cost']"
+    expression: "['podlease.io/fencing-token', 'podlease.io/active-since', 'podlease.io/reason', 'podlease.io/waited-for', 'controller.kubernetes.io/pod-deletion-cost']"
   - name: status
     expression: dyn(object).?status.orValue({})
   - name: oldStatus
@@ -50,7 +50,7 @@ spec:
   - expression: >-
       variables.annotations.all(k, k in variables.ours || (k in variables.oldAnnotations && variables.oldAnnotations[k] == variables.annotations[k])) &&
       variables.oldAnnotations.all(k, k in variables.ours || k in variables.annotations)
-    message: a podlease sidecar may change no annotation but fencing-token, active-since, reason and pod-deletion-cost
+    message: a podlease sidecar may change no annotation but fencing-token, active-since, reason, waited-for and pod-deletion-cost
   - expression: object.metadata.?finalizers == oldObject.metadata.?finalizers && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
     message: a podlease sidecar may change no finalizers and no owners
   - expression: >-

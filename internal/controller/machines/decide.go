@@ -29,9 +29,7 @@ func candidateOf(pod *corev1.Pod, roleLabel string, last heartbeat, now time.Tim
 	return candidate{
 		labels: pod.Labels, machine: last.state(now), marked: slices.Contains(last.marked, pod.UID),
 		active: pod.Labels[roleLabel] == annotations.RoleActive,
-		ready: pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-		}),
+		ready:  pod.DeletionTimestamp == nil && readyCondition(pod).Status == corev1.ConditionTrue,
 		replaceable: podview.ReadyWhenActive(pod) || slices.ContainsFunc(pod.Status.InitContainerStatuses,
 			func(s corev1.ContainerStatus) bool { return s.Name == podview.ForwarderName }),
 	}

@@ -8,11 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// changeInterval is how often [Controller.Follow] looks for changes.
-const changeInterval = 500 * time.Millisecond
+const (
+	// changeInterval is how often [Controller.Follow] looks for changes.
+	changeInterval = 500 * time.Millisecond
+	// restoreTime is how long a kubelet that lives may need to make its Pods Ready again. Kubernetes can
+	// call all Pods unready after an outage of the API server.
+	restoreTime = time.Minute
+)
 
 // Machine is what the controller knows about the machine of a Pod. The zero value means that nothing
 // speaks against it.
@@ -20,6 +26,9 @@ type Machine struct {
 	// Silent means that the kubelet does not report. The Pod's status is out of date, and no annotation
 	// reaches its sidecar.
 	Silent bool
+	// GivenUp is when Kubernetes counts as having given the Pod up, unless the kubelet reports before.
+	// It is zero if nothing points to that.
+	GivenUp time.Time
 	// LastSilence is the latest one that has ended.
 	LastSilence Silence
 }
@@ -34,8 +43,33 @@ func (s Silence) Covers(t time.Time) bool {
 
 // Of returns the machine of a Pod.
 func (c *Controller) Of(pod *corev1.Pod) Machine {
-	last := c.leases.of(pod.Spec.NodeName)
-	return Machine{Silent: last.state(time.Now()).missing() || podview.Stranded(pod), LastSilence: last.silence}
+	return machineOf(pod, c.leases.of(pod.Spec.NodeName), time.Now())
+}
+
+func machineOf(pod *corev1.Pod, last heartbeat, now time.Time) Machine {
+	machine, stranded := last.state(now), podview.Stranded(pod)
+	m := Machine{Silent: machine.missing() || stranded, LastSilence: last.silence}
+	switch {
+	case machine == lost, machine == silent && (pod.DeletionTimestamp != nil || stranded && !marked(pod)):
+		m.GivenUp = now
+	case machine == silent: // Kubernetes leaves no trace on a Pod that was unready before
+		m.GivenUp = last.at.Add(2 * last.duration)
+	case stranded:
+		m.GivenUp = readyCondition(pod).LastTransitionTime.Add(restoreTime)
+	}
+	return m
+}
+
+// marked reports whether the controller, and not Kubernetes, has called the Pod unready.
+func marked(pod *corev1.Pod) bool { return readyCondition(pod).Reason == annotations.MachineSilent }
+
+func readyCondition(pod *corev1.Pod) corev1.PodCondition {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			return c
+		}
+	}
+	return corev1.PodCondition{}
 }
 
 // Follow calls changed for each machine that falls silent or returns, until ctx ends.

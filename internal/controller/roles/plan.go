@@ -46,6 +46,7 @@ type plan struct {
 	failures    map[types.UID]string      // how the Pod itself has failed its trial
 	trials      map[types.UID]trialRecord // the records that change
 	interrupted map[types.UID]string      // the event about a new interruption
+	relieve     map[types.UID]string      // the name of the holder that a standby relieves
 	move        *move                     // nil if no Pod must step down
 	// uncordoned are the Pods whose request to leave a cordoned node no longer applies.
 	uncordoned []types.UID
@@ -66,12 +67,13 @@ func makePlan(f facts) plan {
 	p := planner{facts: f, candidates: newCandidates(f)}
 	p.lower, p.conditions = map[types.UID]string{}, map[types.UID]corev1.PodCondition{}
 	p.failures, p.interrupted = map[types.UID]string{}, map[types.UID]string{}
-	p.trials = map[types.UID]trialRecord{}
+	p.trials, p.relieve = map[types.UID]trialRecord{}, map[types.UID]string{}
 	for workload, newest := range f.newest {
 		p.planUpdate(p.updateOf(workload, newest))
 	}
 	p.planStoppedApps()
 	p.planCordons()
+	p.planReliefs()
 	p.move = choose(p.proposed)
 	return p.plan
 }

@@ -75,6 +75,9 @@ func (s situation) writes() []write {
 func (s situation) addPlan(w *write) {
 	pod := w.pod
 	w.condition = conditionChange(pod, s.plan.conditions)
+	if holder := s.plan.relieve[pod.UID]; s.planned && holder != pod.Annotations[annotations.Relieve] {
+		w.annotations[annotations.Relieve] = orNil(holder)
+	}
 	if slices.Contains(s.plan.uncordoned, pod.UID) {
 		w.annotations[annotations.StepDown] = nil
 	}

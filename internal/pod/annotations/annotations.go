@@ -59,6 +59,8 @@ const (
 	Turn          = Prefix + "turn"
 	AskedIn       = Prefix + "asked-in"
 	Trial         = Prefix + "trial"
+	WaitedFor     = Prefix + "waited-for"
+	Relieve       = Prefix + "relieve"
 
 	LockHash  = Prefix + "lock-hash"
 	NodesHash = Prefix + "nodes-hash"

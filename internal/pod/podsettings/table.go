@@ -256,6 +256,11 @@ var table = []Key{
 		Meaning: "From `podlease step-down --to`: the standby contends `first` or `last`, despite its priority, " +
 			"for the grace period plus two minutes.",
 	},
+	{Name: annotations.WaitedFor, Author: Podlease, Meaning: "The Pod that this one last saw as the holder."},
+	{
+		Name: annotations.Relieve, Author: Podlease,
+		Meaning: "The holder that [Kubernetes has given up](../internals/controller.md#holders-that-kubernetes-has-given-up).",
+	},
 	{
 		Name: annotations.Reason, Author: Podlease,
 		Meaning: "Why the Pod is not active, for people. The sidecar writes a reason that has stayed the same for 5 to 10 s.",

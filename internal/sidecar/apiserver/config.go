@@ -27,6 +27,9 @@ func InCluster(dir string) (*Client, error) {
 	}
 	return New("https://"+net.JoinHostPort(host, port), &transport.Config{
 		BearerTokenFile: token,
-		TLS:             transport.TLSConfig{CAFile: filepath.Join(dir, "ca.crt")},
+		TLS:             transport.TLSConfig{CAFile: AuthorityFile(dir)},
 	})
 }
+
+// AuthorityFile returns the file with the certificates that sign those of the API server.
+func AuthorityFile(dir string) string { return filepath.Join(dir, "ca.crt") }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net/http"
+	"path"
 	"strings"
 	"time"
 
@@ -47,6 +49,7 @@ type reason struct {
 	patience    time.Duration // from the first change to latest
 	unconfirmed bool          // a write without a reply may still change the annotation
 	failed      bool          // the last write failed
+	refused     bool          // an admission policy has refused the last write
 }
 
 // due returns how long to wait before the next write, and false if there is nothing to write.
@@ -69,26 +72,27 @@ func (r *reason) succeeded() {
 	} else {
 		r.patience = reasonPatience
 	}
-	r.published, r.unconfirmed, r.failed = r.current, false, false
+	r.published, r.unconfirmed, r.failed, r.refused = r.current, false, false, false
 }
 
-func (r *reason) postpone(unconfirmed bool) {
-	r.unconfirmed = r.unconfirmed || unconfirmed
+func (r *reason) postpone(unconfirmed, policy bool) {
+	r.unconfirmed, r.refused = r.unconfirmed || unconfirmed, policy
 	r.settled = time.Now().Add(reasonRetry)
 	r.latest = r.settled
 }
 
-// publishReason writes the reason, and nothing else, on the Pod. It stops as soon as there is a
-// new role to publish.
+// publishReason writes the reason and the holder, and nothing else, on the Pod. It stops as soon as
+// there is a new role to publish.
 func (p *Publisher) publishReason(ctx context.Context, src Source, lead election.Leadership) {
 	patchCtx, cancel := context.WithTimeout(ctx, patchTimeout)
 	defer cancel()
 	role := p.stateOf(lead)
 	go p.cancelWhenOutdated(patchCtx, cancel, src, role)
-	patch := map[string]any{"metadata": map[string]any{
-		"uid":         p.cfg.Pod.UID,
-		"annotations": map[string]any{annotations.Reason: annotationOf(lead.Reason)},
-	}}
+	annotated := map[string]any{annotations.Reason: annotationOf(lead.Reason)}
+	if !p.reason.refused { // after a rollback of the chart, its policy does not know this annotation
+		annotated[annotations.WaitedFor] = annotationOf(holderPod(lead))
+	}
+	patch := map[string]any{"metadata": map[string]any{"uid": p.cfg.Pod.UID, "annotations": annotated}}
 	err := p.cfg.API.Do(patchCtx, p.request(patchTimeout, patch, func() error { return p.outdated(src, role) }), nil)
 	switch {
 	case err == nil:
@@ -96,9 +100,19 @@ func (p *Publisher) publishReason(ctx context.Context, src Source, lead election
 	case isGone(err):
 		p.update(func() { p.end(err) })
 	default:
-		p.reason.postpone(mayBeApplied(err))
+		p.reason.postpone(mayBeApplied(err), statusCode(err) == http.StatusUnprocessableEntity)
 		p.logReasonFailure(err)
 	}
+}
+
+// holderPod returns the name of the holder's Pod. It is empty unless the holder's identity has the
+// candidate's own cluster and namespace.
+func holderPod(l election.Leadership) string {
+	place, name := path.Split(l.Holder)
+	if own, _ := path.Split(l.Identity); place == "" || place != own {
+		return ""
+	}
+	return name
 }
 
 // logReasonFailure logs the first of consecutive failures; only the debug level shows the others. A

@@ -204,3 +204,34 @@ func TestPublishingEndsWhenAReasonFindsNoPod(t *testing.T) {
 		}
 	})
 }
+
+func TestAStandbyNamesAHolderOfItsOwnNamespace(t *testing.T) {
+	for holder, want := range map[string]string{"shop/orders-0": "orders-0", "west/shop/orders-0": "", "a-host": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			p, c := newFakeAPIServer(), newFakeCandidate()
+			p.annotations[annotations.WaitedFor] = "earlier"
+			c.set(election.Leadership{Role: election.Standby, Identity: "shop/orders-1", Holder: holder, Reason: "held"}, 0)
+			startPublisher(t, p, c, false)
+			time.Sleep(settles)
+			if got := p.annotation(annotations.WaitedFor); got != want {
+				t.Errorf("with the holder %s, the Pod names %q, want %q", holder, got, want)
+			}
+		})
+	}
+}
+
+func TestTheReasonPassesThePolicyOfAnOlderChart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, c := newFakeAPIServer(), newFakeCandidate()
+		p.setFault(func(req *http.Request) *http.Response {
+			if body := p.requests[len(p.requests)-1]; !strings.Contains(body, annotations.WaitedFor) {
+				return p.apply(req, []byte(body))
+			}
+			return refuse(http.StatusUnprocessableEntity, "Invalid", "denied by a policy")(req)
+		})
+		c.heldBy("orders-0")
+		startPublisher(t, p, c, false)
+		time.Sleep(settles + reasonRetry)
+		expectReason(t, p, "held by orders-0")
+	})
+}

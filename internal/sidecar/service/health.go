@@ -1,6 +1,9 @@
 package service
 
 import (
+	"os"
+
+	"github.com/podlease/podlease/internal/sidecar/apiserver"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/podinfo"
 	"github.com/podlease/podlease/internal/sidecar/standing"
@@ -44,7 +47,7 @@ func (s *sidecar) newStanding() *standing.Driver {
 			}
 			return p, changed
 		},
-		Forwarding: s.forwarding(), OnApp: s.kubernetes.setApp, Log: s.log,
+		Forwarding: s.forwarding(), Relief: s.relief(), OnApp: s.kubernetes.setApp, Log: s.log,
 		OnEvent: func(e election.Event) {
 			s.log.Info("event", "lock", s.opt.Lease.Lock, "kind", string(e.Kind), "token", e.FencingToken, "message", e.Message)
 			s.event(e)
@@ -54,4 +57,16 @@ func (s *sidecar) newStanding() *standing.Driver {
 		cfg.Check = s.opt.AppTarget.Check
 	}
 	return standing.New(cfg)
+}
+
+// relief returns nil for a Pod that the controller does not know, and so could take for gone. The
+// certificates of the API server's authority tell one cluster from another.
+func (s *sidecar) relief() *standing.Relief {
+	if !s.opt.Injected || s.kubernetes == nil {
+		return nil
+	}
+	return &standing.Relief{Stays: s.opt.RestartsApp, Cluster: func() []byte {
+		authority, _ := os.ReadFile(apiserver.AuthorityFile(s.opt.ServiceAccountDir)) // its client reports an error
+		return authority
+	}}
 }

@@ -2,6 +2,7 @@ package standing
 
 import (
 	"cmp"
+	"maps"
 	"strconv"
 
 	"github.com/podlease/podlease/internal/lease/timing"
@@ -18,6 +19,9 @@ type orders struct {
 	priority, limit          int    // the user's, and the controller's
 	stepDown, turn           string // each new value counts once
 	unready                  string // the containers that the kubelet calls unready
+	relieve                  string // the name of a holder's Pod that Kubernetes has given up
+	changes                  int    // how often the kubelet has shown other annotations
+	last                     map[string]string
 }
 
 // read updates the orders. A value that is not allowed changes nothing, and warn reports it.
@@ -29,6 +33,9 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	// while it runs is no copy.
 	if !o.known {
 		o.known, o.stripped = true, cfg.Injected && (p.Labels[annotations.Injected] == "" || a[annotations.Status] == "")
+	}
+	if o.relieve = a[annotations.Relieve]; !maps.Equal(a, o.last) {
+		o.changes, o.last = o.changes+1, maps.Clone(a)
 	}
 	o.copy = a[annotations.Copy] != annotations.CopyContend && (o.stripped || a[annotations.Copy] != "")
 	o.stepDown, o.turn, o.unready = a[annotations.StepDown], a[annotations.Turn], a[annotations.Unready]

@@ -17,8 +17,12 @@ import (
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
-// AppUnready is the event of a holder that steps down for a ready standby.
-const AppUnready election.EventKind = "AppUnready"
+const (
+	// AppUnready is the event of a holder that steps down for a ready standby.
+	AppUnready election.EventKind = "AppUnready"
+	// GivenUp is the event of a holder that steps down because Kubernetes has given its Pod up.
+	GivenUp election.EventKind = "GivenUp"
+)
 
 const (
 	// tick is the longest time between two decisions.
@@ -55,6 +59,8 @@ type Config struct {
 	Command *workload.Probes
 	// Forwarding is nil without a forwarder.
 	Forwarding *Forwarding
+	// Relief is nil unless the controller knows the Pod.
+	Relief *Relief
 
 	// OnApp gets the term in which the command passes Check and its other probes, or an empty string.
 	// standbyReason says what is wrong with a standby. Like OnEvent, OnApp must not block.
@@ -72,6 +78,7 @@ type Driver struct {
 	pod               orders
 	warned            map[string]string // the last wrong value of each annotation
 	offers, fallbacks *offers
+	reliefs           *reliefs
 
 	appStart      time.Time        // zero while the app does not run
 	health        *workload.Health // nil while nothing checks the app
@@ -91,7 +98,9 @@ func New(cfg Config) *Driver {
 		cfg: cfg, start: time.Now(), machine: machine{grace: cfg.Grace, forwarding: cfg.Forwarding}, stopCheck: func() {},
 		applied: standing{rank: cfg.Priority}, pod: orders{priority: cfg.Priority}, warned: map[string]string{},
 		offers: newOffers(cfg.Locker, cfg.Lock+offerSuffix), fallbacks: newOffers(cfg.Locker, cfg.Lock+fallbackSuffix),
+		reliefs: newReliefs(cfg),
 	}
+	d.machine.relief.listens = cfg.Relief != nil && !cfg.Relief.Stays
 	if cfg.Probe != nil {
 		d.machine.readiness.app = app{
 			ranked: true, command: cfg.Command != nil, probed: cfg.Check != nil, required: cfg.Required != nil,
@@ -117,6 +126,7 @@ func (d *Driver) Run(ctx context.Context) {
 	d.stopCheck()
 	d.offers.offer(0, false)
 	d.fallbacks.offer(0, false)
+	d.reliefs.apply(0, reliefAdvice{}, "")
 	if d.cfg.Command != nil {
 		d.cfg.Command.Wait()
 	}
@@ -130,7 +140,7 @@ func (d *Driver) Step(ctx context.Context) {
 	f := facts{
 		pod: d.pod, holder: l.Holder, otherHolder: l.Holder != "" && l.Holder != l.Identity, retired: l.Retired,
 		contends: l.State == election.StateHeldByOther || l.State == election.StateContending, others: d.offers.others(now),
-		leaves: l.Retired || l.Draining || l.State == election.StateShuttingDown,
+		leaves: l.Retired || l.Draining || l.State == election.StateShuttingDown, relief: d.reliefs.offered(now),
 	}
 	if l.Active() {
 		f.term, f.others = l.Term, max(f.others, d.fallbacks.others(now))
@@ -143,6 +153,7 @@ func (d *Driver) Step(ctx context.Context) {
 	d.offers.ask(now, s.ask)
 	d.fallbacks.offer(now, s.fallback)
 	d.fallbacks.ask(now, s.ask && l.Active())
+	d.reliefs.apply(now, s.relief, l.Holder)
 	d.apply(s)
 	d.endTerm(s.end, l.FencingToken, why)
 }
@@ -188,6 +199,11 @@ func (d *Driver) endTerm(e end, token uint64, whyUnready string) {
 		d.logRequest(c.StepDown(rest))
 	case endFailed:
 		d.logRequest(c.Abdicate(rest))
+	case endGivenUp:
+		if c.StepDown(rest) == nil {
+			d.cfg.OnEvent(election.Event{Kind: GivenUp, FencingToken: token,
+				Message: "the role goes to a ready standby: this Pod's machine is not Ready, or its object is gone"})
+		}
 	case endRetired:
 		_ = c.StepDown(0) // a retired candidate begins no new term
 	case endUnready:

@@ -1,8 +1,9 @@
 // Package standing decides who is next, for one candidate: whether it contends, how late, and
 // whether it steps down. It follows the Pod's annotations and the readiness of the app.
 //
-// standing.go has the decision, readiness.go its part that depends on the app, and driver.go the
-// input and output. Mutual exclusion does not depend on this package.
+// standing.go has the decision, readiness.go its part that depends on the app, relief.go the part
+// for a holder without a kubelet, and driver.go the input and output. Mutual exclusion does not
+// depend on this package.
 package standing
 
 import (
@@ -26,6 +27,7 @@ type facts struct {
 	blocked     bool // a required probe has called the app unhealthy since the last decision
 	failing     bool // the last check failed, even if the app still counts as ready
 	others      offerState
+	relief      offerState // the offer to relieve this candidate
 }
 
 // standing is one decision.
@@ -34,6 +36,7 @@ type standing struct {
 	end   end
 	rank  int // the priority that applies, from -200 to 0
 	advice
+	relief reliefAdvice
 }
 
 // pause says who has paused the candidate. Its text is the reason that people read. The candidate
@@ -56,6 +59,7 @@ const (
 	endNone    end = iota
 	endPlanned     // a command gets its grace period
 	endRetired     // the same, because the Pod is being deleted
+	endGivenUp     // the same, because Kubernetes has given the Pod up
 	endFailed      // the controller has seen a failure: the app gets only the stop budget
 	endUnready     // the same, but the sidecar has seen it
 )
@@ -68,6 +72,7 @@ type machine struct {
 	grace       time.Duration // how long a holder may take to end its term
 	forwarding  *Forwarding
 	readiness   readiness
+	relief      relief
 	last        facts
 	preferUntil time.Duration // the end of the preference from podlease step-down --to
 }
@@ -76,6 +81,8 @@ type machine struct {
 func (m *machine) decide(now time.Duration, f facts) (s standing) {
 	asked, place := m.record(now, f)
 	s.advice = m.forwarding.advise(m.readiness.advise(now, f), f, m.readiness.ranked)
+	s.relief = m.relief.advise(now, f)
+	s.yield = s.yield || s.relief.yield
 
 	switch { // May the candidate contend?
 	case f.pod.copy:
@@ -95,6 +102,8 @@ func (m *machine) decide(now time.Duration, f facts) (s standing) {
 		s.end = endUnready
 	case asked:
 		s.end = endPlanned
+	case s.relief.handOver:
+		s.end = endGivenUp
 	case m.forwarding.stepsDown(f):
 		s.end = endRetired
 	}

@@ -44,6 +44,7 @@ type story struct {
 	now         time.Duration
 	facts       facts
 	offer       offerState // what the nodes would answer
+	relief      offerState // the same for an offer to relieve this candidate
 	terms       int
 	last        standing
 	shown       string
@@ -62,6 +63,7 @@ func (s *story) command(name string, args []string) (known bool) {
 		if has("forwards") {
 			s.machine.forwarding = &Forwarding{StepsDown: true, WhenReady: has("hook")}
 		}
+		s.machine.relief.listens = has("relievable")
 		s.cfg.Injected, s.annotations = has("injected"), map[string]string{}
 	case "holder":
 		f.term, f.contends, f.otherHolder = "", !has("self"), has("other")
@@ -76,6 +78,10 @@ func (s *story) command(name string, args []string) (known bool) {
 	case "offer":
 		if s.offer = noOffer; has("yes") {
 			s.offer = offered
+		}
+	case "relief":
+		if s.relief = noOffer; has("yes") {
+			s.relief = offered
 		}
 	case "annotate":
 		for _, arg := range args {
@@ -105,11 +111,14 @@ func (s *story) step() {
 	if s.facts.others = offerUnknown; s.last.ask {
 		s.facts.others = s.offer
 	}
+	if s.facts.relief = offerUnknown; s.last.relief.listen {
+		s.facts.relief = s.relief
+	}
 	d := s.machine.decide(s.now, s.facts)
 	if d.end != endNone {
 		s.note("step down%s", map[end]string{
 			endPlanned: " as planned", endFailed: " after a failure", endUnready: " after a failure: the app is unready",
-			endRetired: " because the Pod is being deleted",
+			endRetired: " because the Pod is being deleted", endGivenUp: " as planned: Kubernetes has given the Pod up",
 		}[d.end])
 	}
 	var words []string
@@ -120,6 +129,7 @@ func (s *story) step() {
 		{d.pause != "", string(d.pause)}, {d.rank != 0, fmt.Sprint("priority ", d.rank)},
 		{d.offer, "offer"}, {d.fallback, "offer as a fallback"}, {d.ask, "ask for offers"}, {d.yield, "yield"},
 		{d.tolerate, "tolerate the required probe"},
+		{d.relief.relieve, "offer to relieve the holder"}, {d.relief.listen, "ask for a relief"},
 	} {
 		if w.applies {
 			words = append(words, w.word)

@@ -1,0 +1,46 @@
+package roles
+
+import (
+	"slices"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// planReliefs lets the standbys relieve a holder that Kubernetes has given up. No annotation reaches
+// that Pod, and its object may be gone. So each standby says whom it waits for, and carries the order
+// to that holder through the Redis nodes.
+func (p *planner) planReliefs() {
+	if slices.ContainsFunc(p.candidates, func(c candidate) bool { return c.active && p.mayStay(c) }) {
+		return
+	}
+	for _, standby := range p.candidates {
+		holder := standby.waitedFor()
+		if holder != "" && standby.canTakeOver() && !slices.ContainsFunc(p.candidates, func(c candidate) bool {
+			// A Pod that waits for its own name has replaced the holder in a StatefulSet.
+			return c.Name == holder && c.waitedFor() != holder && p.mayStay(c)
+		}) {
+			p.relieve[standby.UID] = holder
+		}
+	}
+}
+
+// mayStay reports whether the Pod may keep the role if it has it. The Pod of a Job would lose its work,
+// so it stays until it is evicted.
+func (p *planner) mayStay(c candidate) bool {
+	switch {
+	case podview.Finished(c.Pod):
+		return false
+	case c.machine.GivenUp.IsZero(), c.alive && podview.OwningJob(c.Pod) != "":
+		return true
+	}
+	return !p.lasted(c.machine.GivenUp, 0)
+}
+
+// waitedFor returns the name of the Pod that a standby last saw as the holder.
+func (c candidate) waitedFor() string {
+	if c.active {
+		return ""
+	}
+	return c.Annotations[annotations.WaitedFor]
+}
