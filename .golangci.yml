@@ -66,13 +66,16 @@ linters:
             - "**/internal/lease/naming/*.go"
             - "**/internal/pod/placement/*.go"
             - "**/internal/base/plaintext/*.go"
-            - "**/internal/pod/probe/*.go"
             - "**/internal/pod/sidecarclient/*.go"
             - "**/internal/lease/permits/*.go"
             - "**/internal/lease/term/*.go"
             - "**/internal/lease/timing/*.go"
             - "!$test"
           allow: [$gostd]
+        probe:
+          list-mode: strict
+          files: ["**/internal/pod/probe/*.go", "!$test"]
+          allow: [$gostd, github.com/podlease/podlease/internal/forwarder/spec$]
         boottime:
           list-mode: strict
           files: ["**/internal/base/boottime/*.go", "!$test"]

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -39,9 +40,17 @@ func (i *injector) forwarder() corev1.Container {
 	if level := i.Set.Value(annotations.LogLevel); level != "" {
 		c.Args = append(c.Args, "--log-level="+level)
 	}
+	var shared []string
 	for _, r := range i.Routes {
+		if r.Sharing.Tried() {
+			shared = append(shared, r.Name)
+		}
 		c.Args = append(c.Args, flagOf(r))
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: r.Peer, Protocol: corev1.ProtocolTCP})
+	}
+	if len(shared) > 0 { // an older forwarder ignores a variable, but would refuse the flag
+		c.Env = append(c.Env, corev1.EnvVar{Name: "PODLEASE_SHARED_PORTS", Value: strings.Join(shared, ",")},
+			fromField("PODLEASE_POD_IPS", "status.podIPs"))
 	}
 	return c
 }

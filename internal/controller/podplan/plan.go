@@ -44,7 +44,7 @@ func OutlineOf(pod *corev1.Pod) Outline {
 	readiness := o.Pod.Annotations[annotations.Readiness]
 	o.Exec = o.Pod.Annotations[annotations.OnLoss] == annotations.OnLossExec
 	o.Gated = readiness == annotations.ReadinessActive || readiness == annotations.ReadinessGate
-	o.Routes, o.wrongRoutes = routesOf(o.Pod)
+	o.Routes, o.wrongRoutes = o.findRoutes()
 	return o
 }
 

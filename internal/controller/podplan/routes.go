@@ -19,11 +19,13 @@ import (
 type Route struct {
 	podsettings.Forward
 	// App is the port on which the app listens.
-	App int32
+	App     int32
+	Sharing Sharing
 }
 
-// routesOf finds the ports that podlease.io/forward names.
-func routesOf(pod *corev1.Pod) ([]Route, error) {
+// findRoutes finds the ports that podlease.io/forward names.
+func (o Outline) findRoutes() ([]Route, error) {
+	pod := o.Pod
 	value, set := pod.Annotations[annotations.Forward]
 	if !set {
 		return nil, nil
@@ -39,7 +41,7 @@ func routesOf(pod *corev1.Pod) ([]Route, error) {
 			return nil, fmt.Errorf("no container has a TCP port with the name %q, and podlease forwards only TCP: %s",
 				f.Name, portChoices(pod))
 		}
-		routes = append(routes, Route{f, port.ContainerPort})
+		routes = append(routes, Route{f, port.ContainerPort, o.SharingOf(port.ContainerPort)})
 	}
 	return routes, nil
 }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -23,7 +24,7 @@ func (w Workload) forwarding(c Cluster) []podplan.Finding {
 		return nil
 	}
 	return slices.Concat(w.bypasses(c), w.otherPorts(c), w.hiddenStandbys(c), w.unreadyClients(c), w.shortGrace(),
-		w.forwardedMetrics())
+		w.forwardedMetrics(c))
 }
 
 // Services returns those Services of the cluster that select the workload's active Pod.
@@ -60,21 +61,21 @@ func (w Workload) leadsTo(s *corev1.Service, number int32) bool {
 	return slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return w.target(s, p) == number })
 }
 
-// isForwarded reports whether a Service's port leads to the forwarder, or bypasses it.
+// isForwarded reports whether a Service's port leads to a forwarded port, by either number.
 func (w Workload) isForwarded(s *corev1.Service, port corev1.ServicePort) bool {
 	target := w.target(s, port)
 	return slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return target == r.Listen || target == r.App })
 }
 
-// bypasses finds Services that lead to a forwarded port of the app itself. It accepts a headless
-// Service beside one that uses the forwarder, because a StatefulSet needs it for the Pods' names,
-// and one that selects the role.
+// bypasses finds Services that lead to the app's number of a forwarded port, unless the standbys
+// answer there. It accepts a headless Service beside one that uses the forwarder, because a
+// StatefulSet needs it for the Pods' names, and one that selects the role.
 func (w Workload) bypasses(c Cluster) (out []podplan.Finding) {
 	services := w.Services(c)
 	for _, r := range w.Routes {
 		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return w.leadsTo(s, r.Listen) })
 		for _, s := range services {
-			if w.leadsTo(s, r.App) && (!isHeadless(s) || !served && s.Spec.Selector[c.roleLabel()] == "") {
+			if r.Sharing != podplan.Shared && w.leadsTo(s, r.App) && (!isHeadless(s) || !served && s.Spec.Selector[c.roleLabel()] == "") {
 				out = append(out, bypass(r, s)...)
 			}
 		}
@@ -87,8 +88,22 @@ func bypass(r podplan.Route, s *corev1.Service) []podplan.Finding {
 	if isHeadless(s) {
 		remedy = fmt.Sprintf("it is headless, so give clients a Service with a cluster IP and targetPort %q", r.Name)
 	}
+	why := ""
+	switch r.Sharing {
+	case podplan.SharedIfAllowed:
+		return podplan.Found(podplan.BypassesForwarder, lowPortRemedy(r),
+			"Service %s leads to port %d, at which some container runtimes let no standby's forwarder listen", s.Name, r.App)
+	case podplan.CalledByKubelet:
+		why = ", and standbys cannot answer there while an httpGet hook or a probe of the kubelet calls it"
+	case podplan.KeptByApp, podplan.Shared:
+	}
 	return podplan.Found(podplan.BypassesForwarder, remedy,
-		"Service %s bypasses the forwarder, because it leads to the app's port %d", s.Name, r.App)
+		"Service %s bypasses the forwarder, because it leads to the app's port %d%s", s.Name, r.App, why)
+}
+
+func lowPortRemedy(r podplan.Route) string {
+	return fmt.Sprintf(`set the sysctl %s to "%d" in the Pod's securityContext, or use targetPort %q`,
+		spec.LowPortSysctl, r.App, r.Name)
 }
 
 // otherPorts finds ports that reach the standbys' apps, in a Service that relies on the forwarder.
@@ -120,12 +135,16 @@ func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 			fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %d, and the %s's own Pods at %d; "+
 				"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
 				r.Listen, w.Kind, r.Peer), "the forwarder has its own ports for %q", r.Name)...)
-		if hasService {
+		if hasService || r.Sharing == podplan.Shared {
 			continue
 		}
-		out = append(out, podplan.Found(podplan.BypassesForwarder, fmt.Sprintf("use targetPort %q or %d", r.Name, r.Listen),
-			"podlease sees no Service of this %s yet, and one with targetPort %d would bypass the forwarder",
-			w.Kind, r.App)...)
+		remedy, may := fmt.Sprintf("use targetPort %q or %d", r.Name, r.Listen), "would"
+		if r.Sharing == podplan.SharedIfAllowed {
+			remedy, may = lowPortRemedy(r), "may"
+		}
+		out = append(out, podplan.Found(podplan.BypassesForwarder, remedy,
+			"podlease sees no Service of this %s yet, and one with targetPort %d %s bypass the forwarder",
+			w.Kind, r.App, may)...)
 	}
 	return out
 }

@@ -110,5 +110,7 @@ func (w Workload) namedHealthPort(s *corev1.Service) (out []podplan.Finding) {
 // bypassesAt reports whether a Service's port leads to a forwarded port of the app itself. Another
 // finding asks for a named targetPort there.
 func (w Workload) bypassesAt(s *corev1.Service, port corev1.ServicePort) bool {
-	return slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return w.target(s, port) == r.App })
+	return slices.ContainsFunc(w.Routes, func(r podplan.Route) bool {
+		return r.Sharing != podplan.Shared && w.target(s, port) == r.App
+	})
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
@@ -18,7 +19,7 @@ const (
 )
 
 // forwardedMetrics finds forwarded ports that also serve metrics.
-func (w Workload) forwardedMetrics() (out []podplan.Finding) {
+func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
 	scrape, port := w.Template.Annotations[scrapeKey], w.Template.Annotations[scrapePortKey]
 	if scrape == "false" {
 		return nil
@@ -30,10 +31,14 @@ func (w Workload) forwardedMetrics() (out []podplan.Finding) {
 		} else if !slices.Contains([]string{r.Name, strconv.Itoa(int(r.App)), strconv.Itoa(int(r.Listen))}, port) {
 			continue
 		}
+		other, number := fmt.Sprintf("port %d", r.App), r.Listen
+		if r.Sharing.Tried() {
+			other, number = fmt.Sprintf("the Pod with %s: %s", c.roleLabel(), annotations.RoleActive), r.App
+		}
 		out = append(out, podplan.Found(podplan.MetricsForwarded,
-			fmt.Sprintf(`serve the metrics on a port of their own with the name "metrics", or scrape only port %d`, r.App),
+			`serve the metrics on a port of their own with the name "metrics", or scrape only `+other,
 			"%s names the forwarded port %q, and a scrape of that name or of port %d shows the active Pod's figures "+
-				"for all Pods", key, r.Name, r.Listen)...)
+				"for all Pods", key, r.Name, number)...)
 	}
 	return out
 }

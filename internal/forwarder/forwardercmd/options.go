@@ -1,8 +1,12 @@
 package forwardercmd
 
 import (
+	"cmp"
 	"net"
+	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/forwarder/relay"
@@ -12,6 +16,8 @@ import (
 type options struct {
 	relay         relay.Config
 	ports         []string
+	shared        string
+	podIPs        string
 	controlListen string
 	logging       settings.Logging
 }
@@ -24,6 +30,14 @@ func newOptions() (*options, *settings.Flags) {
 			"and of the app; may be repeated",
 	})
 	f.PodIP(&o.relay.PodIP)
+	f.String(&o.shared, "", settings.Flag{
+		Name: "shared-ports", Allowed: "names from --port, separated by commas",
+		Usage: "ports at whose number APP a standby listens too; only for an app under podlease exec",
+	})
+	f.String(&o.podIPs, "", settings.Flag{
+		Name: "pod-ips", Allowed: "the Pod's addresses from status.podIPs, separated by commas",
+		Usage: "the Pod's addresses in all IP families, for --shared-ports",
+	})
 	f.String(&o.controlListen, "127.0.0.1:8485", settings.Flag{
 		Name: "control-listen", Usage: "the value of the sidecar's flag with this name", Allowed: "host:port",
 	})
@@ -65,5 +79,23 @@ func (o *options) parse(f *settings.Flags, args, env []string) error {
 			return f.Reject("port", text, "a new NAME, and LISTEN and PEER that differ from all other numbers")
 		}
 	}
-	return f.RequirePodIP(o.relay.PodIP)
+	return cmp.Or(f.RequirePodIP(o.relay.PodIP), o.parseShared(f))
+}
+
+func (o *options) parseShared(f *settings.Flags) error {
+	isComma := func(r rune) bool { return r == ',' }
+	o.relay.SharedPorts, o.relay.PodIPs = strings.FieldsFunc(o.shared, isComma), []netip.Addr{o.relay.PodIP}
+	for _, name := range o.relay.SharedPorts {
+		if !slices.ContainsFunc(o.relay.Ports, func(p spec.Port) bool { return p.Name == name }) {
+			return f.Reject("shared-ports", o.shared, f.Allowed("shared-ports"))
+		}
+	}
+	for text := range strings.FieldsFuncSeq(o.podIPs, isComma) {
+		ip, err := netip.ParseAddr(text)
+		if err != nil || f.RequirePodIP(ip) != nil {
+			return f.Reject("pod-ips", o.podIPs, f.Allowed("pod-ips"))
+		}
+		o.relay.PodIPs = append(o.relay.PodIPs, ip)
+	}
+	return nil
 }

@@ -25,7 +25,7 @@ const (
 // work runs the relay until ctx ends and its connections have ended.
 func work(ctx context.Context, o *options, log logr.Logger) error {
 	_ = os.WriteFile("/proc/self/comm", []byte(workerName), 0) // ps would show "exe"
-	if fit := connectionsThatFit(len(o.relay.Ports)); fit < o.relay.MaxConnections {
+	if fit := connectionsThatFit(len(o.relay.Ports) + len(o.relay.SharedPorts)*len(o.relay.PodIPs)); fit < o.relay.MaxConnections {
 		o.relay.MaxConnections = fit
 		log.Info("--max-connections lowered: raise the limit of open files", "maxConnections", fit)
 	}

@@ -16,6 +16,9 @@ type Order struct {
 	Former []Holder // with a permit: the last other Pods that were active
 	// Grace is how long requests may finish after the forwarder has been asked to exit.
 	Grace time.Duration
+	// Standby says that no command runs, and that none starts before the forwarder has confirmed an
+	// order without it. So the forwarder may listen at the app's own ports (rule 27).
+	Standby bool
 }
 
 // Permit allows the forwarder to pass bytes to the app (rule 22 of docs/architecture.md).
@@ -59,6 +62,10 @@ type Report struct {
 	Passing bool
 	// Seeking says that connections wait for the address of the active Pod.
 	Seeking bool
+	// Shares says that the forwarder listens at the app's own ports whenever it may.
+	Shares bool
+	// ShareFault says why it cannot, and what the user can do. It is empty if there is no such fault.
+	ShareFault string
 	// LastClient is the last time at which a connection arrived or waited.
 	LastClient time.Duration
 	Limit      int // of connections

@@ -16,6 +16,8 @@ import (
 type Config struct {
 	PodIP          netip.Addr
 	Ports          []spec.Port
+	SharedPorts    []string      // the names of the ports at whose App a standby listens too
+	PodIPs         []netip.Addr  // all addresses of the Pod, for SharedPorts
 	MaxConnections int           // open and waiting ones, on all ports
 	MaxWait        time.Duration // from the arrival of a connection until the app has accepted it
 }

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -93,13 +94,19 @@ func (r *Relay) abort(c *connection) {
 
 func (r *Relay) stopped() bool { return r.stoppedAt != routing.Never }
 
-// stopListening first accepts the connections that the kernel has already established.
 func (r *Relay) stopListening() {
-	for _, l := range r.listeners {
-		for i := 0; i < unix.SOMAXCONN/batch && r.accept(l); {
-			i++
-		}
-		r.poller.close(l.socket)
+	r.stoppedAt = r.now
+	r.leaveAppPorts()
+	for len(r.listeners) > 0 {
+		r.closeListener(r.listeners[0])
 	}
-	r.listeners, r.stoppedAt = nil, r.now
+}
+
+// closeListener first accepts the connections that the kernel has already established.
+func (r *Relay) closeListener(l listener) {
+	for i := 0; i < unix.SOMAXCONN/batch && r.accept(l); {
+		i++
+	}
+	r.poller.close(l.socket)
+	r.listeners = slices.DeleteFunc(r.listeners, func(other listener) bool { return other == l })
 }

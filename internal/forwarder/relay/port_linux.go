@@ -48,7 +48,7 @@ func connectionOf(e *list.Element) *connection { return e.Value.(*connection) }
 
 func (p *port) waiting() int { return p.in[queued].Len() + p.in[dialing].Len() }
 
-// listener is one of the two listening sockets of a port.
+// listener is one of the listening sockets of a port.
 type listener struct {
 	socket
 	port     *port

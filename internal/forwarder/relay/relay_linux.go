@@ -39,6 +39,7 @@ type Relay struct {
 	buffers   *buffers
 	ports     []*port
 	listeners []listener
+	shared    []*sharedPort
 
 	machine      *routing.Machine
 	decision     routing.Decision
@@ -71,6 +72,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 	for i, declared := range cfg.Ports {
 		p, s := &port{Port: declared, stats: protocol.PortStats{Name: declared.Name}}, socket(firstListener+2*i)
 		r.ports = append(r.ports, p)
+		r.addSharedPorts(p)
 		if err := errors.Join(r.listen(listener{s, p, false}), r.listen(listener{s + 1, p, true})); err != nil {
 			return nil, fmt.Errorf("listen for port %s: %w", p.Name, err)
 		}
@@ -107,10 +109,12 @@ func (r *Relay) Run(ctx context.Context) error {
 		if err := r.decide(); err != nil {
 			return err
 		}
+		r.leaveAppPorts()
 		r.poller.handle(events)
 		if !r.stopped() && ctx.Err() != nil {
 			r.stopListening()
 		}
+		r.sharePorts(ctx)
 		r.servePorts()
 		r.report(ordered)
 	}
@@ -126,7 +130,7 @@ func (r *Relay) idleTime() time.Duration {
 	if opened < r.connections || r.acceptFailed || r.stopped() || r.decision.IdleLimit > 0 {
 		until = min(until, r.tickAt)
 	}
-	return until - r.now
+	return min(until, r.nextShare()) - r.now
 }
 
 func (r *Relay) applyOrder() bool {
@@ -196,6 +200,7 @@ func (r *Relay) report(ordered bool) {
 	}
 	r.reported = protocol.Report{
 		Order: r.order.Number, Passing: passing, Seeking: seeking, LastClient: r.lastClient, Limit: r.cfg.MaxConnections,
+		Shares: len(r.shared) > 0, ShareFault: r.shareFault(),
 	}
 	for _, p := range r.ports {
 		r.reported.Ports = append(r.reported.Ports, p.stats)

@@ -31,13 +31,18 @@ func Listen(ctx context.Context, podIP netip.Addr, port uint16) (*os.File, error
 	if podIP.IsLoopback() {
 		host = podIP.String()
 	}
+	return listenAt(ctx, net.JoinHostPort(host, strconv.Itoa(int(port))))
+}
+
+// listenAt sets SO_REUSEADDR, as Go always does.
+func listenAt(ctx context.Context, address string) (*os.File, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var refused error
 		err := c.Control(func(fd uintptr) { refused = socket(fd).configure() })
 		return errors.Join(err, refused)
 	}}
 	lc.SetMultipathTCP(false)
-	ln, err := lc.Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(int(port))))
+	ln, err := lc.Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

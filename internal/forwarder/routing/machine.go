@@ -49,6 +49,8 @@ type Decision struct {
 	OpenTerm string
 	// IdleLimit is how long one of these connections may be idle. Without a limit it is 0.
 	IdleLimit time.Duration
+	// AtAppPorts says that the forwarder listens at the app's own ports (rule 27).
+	AtAppPorts bool
 	// KillAt is when the kernel must kill a forwarder that may still pass bytes to the app.
 	KillAt time.Duration
 	// Until is when the decision changes without a new order.
@@ -67,7 +69,7 @@ type Machine struct {
 	maxWait time.Duration
 
 	permit             protocol.Permit // the last one
-	withdrawn          bool            // the last order had no permit
+	withdrawn, standby bool            // the last order had no permit; its Standby
 	began, activeUntil time.Duration   // the term
 	overdueAt          time.Duration   // a new connection has waited long enough for the open ones
 
@@ -83,7 +85,7 @@ func New(podIP netip.Addr, maxWait time.Duration) *Machine {
 
 // Apply records an order.
 func (m *Machine) Apply(now time.Duration, order protocol.Order) {
-	m.orderedAt = now
+	m.orderedAt, m.standby = now, order.Standby
 	if !m.fromNotice || order.Permit.Term != "" || MayDial(m.podIP, order.Holder.IP) {
 		m.holder, m.fromNotice = order.Holder, false
 	}
@@ -152,6 +154,9 @@ func (m *Machine) Decide(now time.Duration) Decision {
 	default:
 		d.Route = Route{StoppingApp, m.podIP, m.permit.Term}
 	}
+	// A frozen sidecar sends no order. Its command is dead when the permit has expired and another
+	// Pod has the term.
+	d.AtAppPorts = m.standby || !m.withdrawn && d.Route.Target == Peer && !before(m.permit.Deadline)
 	return d
 }
 

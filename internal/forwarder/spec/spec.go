@@ -4,6 +4,7 @@ package spec
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,13 @@ const (
 	MaxConnections     = 100_000
 	DefaultWait        = 30 * time.Second
 	maxNameLength      = 63
+)
+
+// LowPortSysctl has the lowest port at which a process without privileges may listen. Its default is
+// FirstFreePort, but some container runtimes set it to 0.
+const (
+	LowPortSysctl = "net.ipv4.ip_unprivileged_port_start"
+	FirstFreePort = 1024
 )
 
 // WaitAllowed describes the values that ValidWait accepts.
@@ -65,3 +73,7 @@ func Collide(ports []Port) bool {
 	return len(names) < len(ports) || len(own) < 2*len(ports) ||
 		slices.ContainsFunc(ports, func(p Port) bool { return own[p.App] })
 }
+
+// MarkerSocket names the abstract Unix socket that a forwarder has while it listens at this address
+// of the app. So a probe in the Pod does not take the forwarder for the app.
+func MarkerSocket(app netip.AddrPort) string { return "@podlease-shared-port/" + app.String() }

@@ -6,7 +6,11 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
+	"strconv"
 	"syscall"
+
+	"github.com/podlease/podlease/internal/forwarder/spec"
 )
 
 func isLoopback(host string) bool {
@@ -38,6 +42,23 @@ func (t Target) dial(ctx context.Context, network, address string) (net.Conn, er
 		errs = append(errs, err)
 	}
 	return nil, dialError{errs}
+}
+
+var errForwarder = errors.New("the app does not listen: the forwarder has its port")
+
+// isForwarder reports whether the Pod's forwarder listens at the target's port, in place of the app
+// (rule 27 of docs/architecture.md). It would pass the check to another Pod.
+func (t Target) isForwarder() bool {
+	port, err := strconv.ParseUint(t.url.Port(), 10, 16)
+	if err != nil {
+		return false
+	}
+	name := spec.MarkerSocket(netip.AddrPortFrom(t.podIP, uint16(port)))
+	marker, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: name, Net: "unixgram"})
+	if err == nil {
+		_ = marker.Close()
+	}
+	return err == nil
 }
 
 // dialError has one error for each address of a host.

@@ -113,9 +113,15 @@ func (t Target) Check(ctx context.Context) error {
 	if !t.podIP.IsValid() {
 		return t.check(ctx)
 	}
+	if t.isForwarder() {
+		return errForwarder
+	}
 	u := *t.url
 	u.Host = net.JoinHostPort(t.podIP.String(), u.Port())
 	err := Target{url: &u, headers: t.headers, podIP: t.podIP, from: t.from}.check(ctx)
+	if t.isForwarder() { // it has taken the port during the check
+		return errForwarder
+	}
 	if status, ok := errors.AsType[*StatusError](err); err == nil || ok && status.code >= http.StatusInternalServerError {
 		return err
 	}

@@ -36,7 +36,12 @@ type Config struct {
 	HasCommand func() bool
 	// StepsDown and Probed are as in Settings.
 	StepsDown, Probed bool
+	// OnEvent must not block.
+	OnEvent func(election.Event)
 }
+
+// PortNotShared is the event of a standby whose forwarder cannot listen at the app's own port.
+const PortNotShared election.EventKind = "PortNotShared"
 
 // Forwarder stands for the Pod's forwarder in the sidecar.
 type Forwarder struct {
@@ -91,29 +96,50 @@ func (f *Forwarder) Report() (report protocol.Report, up bool) {
 	return f.permits.report, f.permits.connected && boottime.Now() < f.permits.heard+permits.MaxSilence
 }
 
-// holdInterval is how often Hold checks for open connections.
-const holdInterval = 5 * time.Millisecond
+const (
+	// holdInterval is how often Hold checks for open connections.
+	holdInterval = 5 * time.Millisecond
+	// portsInterval is how often AwaitPorts checks the forwarder's report. portsPatience is below the
+	// time limit of podlease exec, which then asks again.
+	portsInterval, portsPatience = time.Millisecond, 400 * time.Millisecond
+)
+
+// AwaitPorts returns nil when the command of this term can listen at its ports.
+func (f *Forwarder) AwaitPorts(ctx context.Context, term string) error {
+	free := func(time.Duration) bool { return f.permits.PortsFree(term) }
+	if !f.await(ctx, portsInterval, portsPatience, free) {
+		return &election.RefusedError{Reason: "the forwarder has not left the app's ports: see the log of its container"}
+	}
+	return nil
+}
 
 // Hold makes the new connections of this term wait, and returns when the app has no connection
 // through the forwarder. It gives up after the stop budget.
 func (f *Forwarder) Hold(ctx context.Context, term string) error {
 	f.change(func() { f.permits.Hold(boottime.Now(), term) })
-	ctx, cancel := context.WithTimeout(ctx, f.permits.stopBudget)
-	defer cancel()
-	for !f.idle() {
-		select {
-		case <-time.After(holdInterval):
-		case <-ctx.Done():
-			return &election.RefusedError{Reason: "the forwarder may still have connections to the command"}
-		}
+	if !f.await(ctx, holdInterval, f.permits.stopBudget, f.permits.Idle) {
+		return &election.RefusedError{Reason: "the forwarder may still have connections to the command"}
 	}
 	return nil
 }
 
-func (f *Forwarder) idle() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.permits.Idle(boottime.Now())
+// await calls done with the mutex, and reports whether it has returned true within the limit.
+func (f *Forwarder) await(ctx context.Context, interval, limit time.Duration, done func(now time.Duration) bool) bool {
+	ask := func() bool {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return done(boottime.Now())
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for !ask() {
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }
 
 const (
@@ -206,7 +232,7 @@ func (f *Forwarder) stands(u Update, later Facts) bool {
 
 // serve serves one forwarder at a time.
 func (f *Forwarder) serve(ctx context.Context, ln net.Listener) {
-	for {
+	for fault := ""; ; {
 		conn, err := ln.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -222,6 +248,10 @@ func (f *Forwarder) serve(ctx context.Context, ln net.Listener) {
 		})
 		protocol.Exchange(ctx, conn, orders, func(report protocol.Report) {
 			f.change(func() { f.permits.Receive(boottime.Now(), report) })
+			if report.ShareFault != "" && report.ShareFault != fault {
+				f.cfg.OnEvent(election.Event{Kind: PortNotShared, Message: report.ShareFault})
+			}
+			fault = report.ShareFault
 		})
 		f.change(f.permits.Disconnect)
 	}

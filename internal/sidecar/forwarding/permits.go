@@ -35,6 +35,8 @@ type Permits struct {
 	heldTerm  string // the term in which new connections wait, or empty
 	heldUntil time.Duration
 
+	ports appPorts
+
 	commandTerm string        // the last term in which a command ran
 	orderAt     time.Duration // when the next order is due
 }
@@ -96,18 +98,27 @@ func (p *Permits) Update(now time.Duration, f Facts) Update {
 }
 
 // Stands reports whether the order of an update may be sent. The candidate may have released the
-// lease before the permit was recorded. From then on it cannot, so later facts show that.
+// lease before the permit was recorded, or a command may have started before Standby was. From then
+// on neither can happen, so later facts show that.
 func (p *Permits) Stands(u Update, later Facts) bool {
 	s := p.state(later)
-	return s.term() == u.Term && s.Active() == u.active
+	return s.term() == u.Term && s.Active() == u.active && (s.standby || !u.Order.Standby)
 }
 
 func (p *Permits) state(f Facts) state {
 	if f.HasCommand {
 		p.commandTerm = f.Term
 	}
-	return state{f.Leadership, f.Term == p.commandTerm || f.Draining || f.Retired && p.stepsDown}
+	s := state{
+		Leadership: f.Leadership, toldToStop: f.Term == p.commandTerm || f.Draining || f.Retired && p.stepsDown,
+		awaitsPorts: f.Active() && !p.PortsFree(f.Term),
+	}
+	s.standby = !f.Active() && !f.HasCommand && s.term() == ""
+	return s
 }
+
+// PortsFree reports whether the command of this term can listen at its ports (rule 27).
+func (p *Permits) PortsFree(term string) bool { return p.ports.free(term) }
 
 // Ready lets new connections reach the app for the rest of this term.
 func (p *Permits) Ready(term string) { p.readyTerm = term }
@@ -125,11 +136,15 @@ type state struct {
 	// toldToStop says that the app gets a signal after a planned end. Any other app would keep its
 	// connections busy.
 	toldToStop bool
+	// awaitsPorts delays the permit until the forwarder has left the app's ports. So the candidate need
+	// not wait for a deadline if the forwarder is frozen.
+	awaitsPorts bool
+	standby     bool // see protocol.Order
 }
 
 // term returns the term that has a permit, or an empty string.
 func (s state) term() string {
-	if s.Active() || s.Finishing && s.toldToStop {
+	if s.Active() && !s.awaitsPorts || s.Finishing && s.toldToStop {
 		return s.Term
 	}
 	return ""
@@ -162,7 +177,8 @@ func (p *Permits) stage(s state) protocol.Stage {
 // changed reports whether the forwarder needs a new permit at once.
 func (p *Permits) changed(now time.Duration, s state) bool {
 	p.endHold(now, s)
-	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s)
+	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s) ||
+		p.sent.Standby != s.standby || s.awaitsPorts && p.ports.term != s.Term
 }
 
 // Connect records that a forwarder has connected. It gets an order at once.
@@ -185,8 +201,10 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	if !p.changed(now, s) && silent {
 		return p.sent
 	}
-	p.sent = protocol.Order{Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace}
-	if term == "" {
+	p.sent = protocol.Order{
+		Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace, Standby: s.standby,
+	}
+	if p.ports.ordered(p.sent, s); term == "" {
 		return p.sent
 	}
 	permit := protocol.Permit{
@@ -209,6 +227,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 // Receive records a report of the forwarder.
 func (p *Permits) Receive(now time.Duration, report protocol.Report) {
 	p.report, p.heard = report, now
+	p.ports.reported(report)
 	if !report.Passing && report.Order >= p.granted {
 		p.grantedUntil, p.confirmed = 0, p.granted != 0 // before a permit, the report may be from an earlier link
 	}

@@ -121,7 +121,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		cfg.Workload = s.app
 	}
 	if s.forwarder != nil {
-		cfg.Forwarder, s.command.OnStopping = s.forwarder, s.forwarder.Hold
+		cfg.Forwarder, s.command.OnStarting, s.command.OnStopping = s.forwarder, s.forwarder.AwaitPorts, s.forwarder.Hold
 	}
 	if s.candidate, err = election.New(s.locker, cfg); err != nil {
 		return &settings.Error{Text: err.Error()}

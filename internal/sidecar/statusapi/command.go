@@ -47,10 +47,23 @@ func (c *Control) commandRuns(w http.ResponseWriter, r *http.Request, commands C
 		commands.Confirm(start)
 		c.answer(w, nil)
 	case c.grant(commands, start):
-		c.answer(w, nil)
+		c.answerPermit(w, r, commands)
 	default:
 		tooManyCommands(w)
 	}
+}
+
+// answerPermit says "active" only when the forwarder has left the app's ports (rule 27). The wait
+// does not extend the permit, because podlease exec counts from its request.
+func (c *Control) answerPermit(w http.ResponseWriter, r *http.Request, commands Commands) {
+	l := c.leadership()
+	if l.Active() {
+		if err := commands.Starting(r.Context(), l.Term); err != nil {
+			c.answer(w, err)
+			return
+		}
+	}
+	writeLeadership(w, http.StatusAccepted, l)
 }
 
 func (c *Control) grant(commands Commands, start permits.Start) bool {
@@ -88,8 +101,13 @@ func (c *Control) holdCommand(w http.ResponseWriter, r *http.Request, commands C
 		return
 	}
 	defer end()
-	if l := c.leadership(); !l.Active() || l.Term != r.URL.Query().Get("term") {
+	l := c.leadership()
+	if !l.Active() || l.Term != r.URL.Query().Get("term") {
 		writeProblem(w, http.StatusConflict, "cannot start a command: this candidate is not active in that term")
+		return
+	}
+	if err := commands.Starting(r.Context(), l.Term); err != nil {
+		c.answer(w, err)
 		return
 	}
 	keepOpen(w, r)

@@ -67,6 +67,8 @@ func (v *verbs) Started(container string, kind probe.Kind) bool {
 }
 
 // Stopping implements statusapi.Commands.
+func (*verbs) Starting(context.Context, string) error { return nil }
+
 func (v *verbs) Stopping(_ context.Context, term string) error { return v.do("stopping " + term) }
 
 // Grant implements statusapi.Commands.

@@ -58,6 +58,8 @@ type Commands interface { //nolint:interfacebloat // all that podlease exec repo
 	Probed(result probe.Result)
 	// Started reports whether the container's startup probe has passed in the present term.
 	Started(container string, kind probe.Kind) bool
+	// Starting returns nil when the command of this term can listen at its ports.
+	Starting(ctx context.Context, term string) error
 	// Stopping keeps new connections from the command of this term, and waits until it has none.
 	Stopping(ctx context.Context, term string) error
 	// OthersRun reports whether a command may run although the program id has reported an end.

@@ -26,8 +26,8 @@ const (
 type Command struct {
 	// Probes gets the results of podlease exec probe. It may be nil.
 	Probes *Probes
-	// OnStopping does the work of Stopping. It is nil without a forwarder.
-	OnStopping func(ctx context.Context, term string) error
+	// OnStarting and OnStopping do the work of Starting and Stopping. They are nil without a forwarder.
+	OnStarting, OnStopping func(ctx context.Context, term string) error
 
 	mu       sync.Mutex
 	commands permits.Commands
@@ -113,6 +113,14 @@ func (c *Command) Probed(r probe.Result) {
 // Started reports whether a probe of the container has passed in the present term.
 func (c *Command) Started(container string, kind probe.Kind) bool {
 	return c.Probes != nil && c.Probes.Started(container, kind)
+}
+
+// Starting implements statusapi.Commands.
+func (c *Command) Starting(ctx context.Context, term string) error {
+	if c.OnStarting == nil {
+		return nil
+	}
+	return c.OnStarting(ctx, term)
 }
 
 // Stopping announces that the command of this term is about to be asked to exit.

@@ -1,0 +1,81 @@
+package podplan
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/podlease/podlease/internal/forwarder/spec"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// Sharing says whether a standby's forwarder also listens at the app's own number of a port (rule 27
+// of docs/architecture.md).
+type Sharing uint8
+
+// The values of Sharing.
+const (
+	KeptByApp       Sharing = iota // the port's container also runs in a standby
+	CalledByKubelet                // a hook or a probe of a standby would reach the active app
+	SharedIfAllowed                // the number is low, so the container runtime decides
+	Shared
+)
+
+// SharingOf returns the sharing of a forwarded port, given the Pod's number for it.
+func (o Outline) SharingOf(number int32) Sharing {
+	declares := func(c *corev1.Container) bool {
+		return c != o.App && slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool {
+			return p.ContainerPort == number && IsTCP(p.Protocol)
+		})
+	}
+	switch {
+	case !o.Exec || o.App == nil || slices.ContainsFunc(servers(o.Pod), declares):
+		return KeptByApp
+	case slices.ContainsFunc(servers(o.Pod), func(c *corev1.Container) bool { return o.kubeletCalls(c, number) }):
+		return CalledByKubelet
+	case number < o.firstFreePort():
+		return SharedIfAllowed
+	}
+	return Shared
+}
+
+// kubeletCalls looks at the hooks, and at the probes that do not run under podlease exec probe.
+func (o Outline) kubeletCalls(c *corev1.Container, number int32) bool {
+	is := func(port intstr.IntOrString) bool {
+		return port.IntValue() == int(number) || slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool {
+			return p.Name != "" && p.Name == port.StrVal && p.ContainerPort == number
+		})
+	}
+	hooks := cmp.Or(c.Lifecycle, &corev1.Lifecycle{})
+	for _, h := range []*corev1.LifecycleHandler{hooks.PostStart, hooks.PreStop} {
+		if h != nil && h.HTTPGet != nil && is(h.HTTPGet.Port) {
+			return true
+		}
+	}
+	own := slices.Contains(OwnContainers(o.Pod), c.Name)
+	return slices.ContainsFunc([]*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe}, func(p *corev1.Probe) bool {
+		if p == nil {
+			return false
+		}
+		if address, _ := podview.TargetOf(c, p.ProbeHandler); own && address != "" {
+			return false
+		}
+		return p.HTTPGet != nil && is(p.HTTPGet.Port) || p.TCPSocket != nil && is(p.TCPSocket.Port) ||
+			p.GRPC != nil && p.GRPC.Port == number
+	})
+}
+
+func (o Outline) firstFreePort() int32 {
+	for _, s := range cmp.Or(o.Pod.Spec.SecurityContext, &corev1.PodSecurityContext{}).Sysctls {
+		if first, err := strconv.ParseInt(s.Value, 10, 32); s.Name == spec.LowPortSysctl && err == nil {
+			return int32(first)
+		}
+	}
+	return spec.FirstFreePort
+}
+
+// Tried reports whether the forwarder tries to listen at the number.
+func (s Sharing) Tried() bool { return s >= SharedIfAllowed }

@@ -1,0 +1,146 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/forwarder/routing"
+	"github.com/podlease/podlease/internal/forwarder/spec"
+)
+
+// This file listens at the app's own ports while no command runs (rule 27 of docs/architecture.md).
+// Only the worker has these sockets, so the kill timer also frees the ports of a frozen forwarder.
+
+const (
+	// shareRetry is the time between two attempts to listen.
+	shareRetry = 100 * time.Millisecond
+	// inUsePatience is how long a port may be in use without a warning. A killed command needs a moment
+	// to end.
+	inUsePatience = 3 * time.Second
+)
+
+// sharedPort is the app's port at one address of the Pod.
+type sharedPort struct {
+	listener
+	address netip.AddrPort
+	marker  *net.UnixConn // see spec.MarkerSocket; nil unless the relay listens
+
+	failingSince, retryAt time.Duration
+	fault                 string // see protocol.Report.ShareFault
+}
+
+// addSharedPorts adds each number once, although it may have several names.
+func (r *Relay) addSharedPorts(p *port) {
+	for _, ip := range r.cfg.PodIPs {
+		address := netip.AddrPortFrom(ip, p.App)
+		known := slices.ContainsFunc(r.shared, func(s *sharedPort) bool { return s.address == address })
+		if !known && slices.Contains(r.cfg.SharedPorts, p.Name) {
+			r.shared = append(r.shared, &sharedPort{listener: listener{port: p}, address: address})
+		}
+	}
+}
+
+func (r *Relay) atAppPorts() bool { return r.decision.AtAppPorts && !r.stopped() }
+
+// leaveAppPorts comes before each dial and each report. So the relay never dials itself, and a
+// report confirms that the ports are free. Accepted connections stay.
+func (r *Relay) leaveAppPorts() {
+	if r.atAppPorts() {
+		return
+	}
+	for _, s := range r.shared {
+		if s.marker != nil {
+			r.closeListener(s.listener)
+			_ = s.marker.Close()
+		}
+		s.marker, s.failingSince, s.retryAt = nil, 0, 0
+	}
+}
+
+// nextShare returns when sharePorts has work.
+func (r *Relay) nextShare() time.Duration {
+	next := routing.Never
+	for _, s := range r.shared {
+		if r.atAppPorts() && s.marker == nil {
+			next = min(next, s.retryAt)
+		}
+	}
+	return next
+}
+
+func (r *Relay) sharePorts(ctx context.Context) {
+	for _, s := range r.shared {
+		if !r.atAppPorts() || s.marker != nil || r.now < s.retryAt {
+			continue
+		}
+		if err := r.share(ctx, s); err != nil {
+			r.shareFailed(s, err)
+		} else {
+			s.fault = ""
+		}
+	}
+}
+
+// share makes the marker first, so that it exists for as long as the listener.
+func (r *Relay) share(ctx context.Context, s *sharedPort) error {
+	marker, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: spec.MarkerSocket(s.address), Net: "unixgram"})
+	if err != nil {
+		return err
+	}
+	if s.socket, err = listenSocket(ctx, s.address); err != nil {
+		return errors.Join(err, marker.Close())
+	}
+	if err := r.listen(s.listener); err != nil {
+		r.closeListener(s.listener)
+		return errors.Join(err, marker.Close())
+	}
+	s.marker = marker
+	return nil
+}
+
+func listenSocket(ctx context.Context, address netip.AddrPort) (socket, error) {
+	file, err := listenAt(ctx, address.String())
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close()
+	fd, err := unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	return socket(fd), err
+}
+
+func (r *Relay) shareFailed(s *sharedPort, err error) {
+	if s.retryAt = r.now + shareRetry; s.failingSince == 0 {
+		s.failingSince = r.now
+	}
+	cure := fmt.Sprintf("use the targetPort %q", s.port.Name)
+	switch {
+	case errors.Is(err, unix.EACCES):
+		s.retryAt = r.now + time.Minute // only a change of the Pod helps
+		cure = fmt.Sprintf("set the sysctl %s to \"%d\" in the Pod's securityContext, or %s",
+			spec.LowPortSysctl, s.port.App, cure)
+	case errors.Is(err, unix.EADDRINUSE) && r.now < s.failingSince+inUsePatience:
+		return
+	case errors.Is(err, unix.EADDRINUSE):
+		cure = "only the app may listen there, and it must set SO_REUSEADDR; or " + cure
+	}
+	if fault := fmt.Sprintf("this standby refuses clients at port %d: %v: %s", s.port.App, err, cure); fault != s.fault {
+		s.fault = fault
+		r.log.Error(nil, fault)
+	}
+}
+
+func (r *Relay) shareFault() string {
+	for _, s := range r.shared {
+		if s.fault != "" {
+			return s.fault
+		}
+	}
+	return ""
+}
