@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -38,7 +39,11 @@ func TestMain(m *testing.M) {
 func abruptApp(address string) error {
 	quit, _ := signal.NotifyContext(context.Background(), syscall.SIGQUIT)
 	context.AfterFunc(quit, func() { log.Print("the app got SIGQUIT") })
-	ln, err := net.Listen("tcp", address)
+	var lc net.ListenConfig
+	if slices.Contains(os.Args, strictArgument) {
+		lc.Control = withoutReuse
+	}
+	ln, err := lc.Listen(context.Background(), "tcp", address)
 	if err != nil {
 		return err
 	}
@@ -70,8 +75,10 @@ func startUnderExec(pod *forwardtest.Pod, command *exec.Cmd) *child.Process {
 }
 
 // visit returns the address of the app that answers a new connection, or else the error.
-func visit(pod *forwardtest.Pod) string {
-	conn, err := forwardtest.Dial(pod.Addr(workload.Port.Listen))
+func visit(pod *forwardtest.Pod) string { return visitAt(pod.Addr(workload.Port.Listen)) }
+
+func visitAt(address string) string {
+	conn, err := forwardtest.Dial(address)
 	if err != nil {
 		return err.Error()
 	}

@@ -17,6 +17,7 @@ type forwarder struct {
 	order    protocol.Order
 	link     *link
 	open     bool // it has a connection to the app
+	atPorts  bool // it listens at the app's own ports
 	passing  bool // as last reported
 	killAt   time.Duration
 }
@@ -38,7 +39,7 @@ func (p *pod) startForwarder() {
 }
 
 func (f *forwarder) ended() {
-	f.open = false
+	f.open, f.atPorts = false, false
 	f.link.close()
 	f.restartLater(f.startForwarder)
 }
@@ -105,9 +106,12 @@ func (f *forwarder) decide(ordered bool) {
 		f.act("reset the connections", func() { f.open = false })
 	}
 	f.then(func() { f.setKillTimer(d.KillAt) })
+	if shares := f.mode.hasExec() && f.machine.AtAppPorts(f.now); shares != f.atPorts {
+		f.act("take or leave the app's ports", func() { f.atPorts = shares })
+	}
 	switch {
 	case d.Route.Target == routing.App && (!f.open || d.OpenTerm != before.OpenTerm):
-		f.act("connect to the app", func() { f.open = true })
+		f.act("connect to the app", func() { f.open = true; f.judgePorts("the forwarder dials") })
 	case d.Route.Target != routing.App && f.chance(10):
 		f.then(func() { f.open = false }) // the last request has finished
 	}
@@ -134,6 +138,6 @@ func (f *forwarder) report(ordered bool) {
 	passing := f.decision.Passing(f.open)
 	if (ordered || passing != f.passing) && f.link != nil && !f.link.closed {
 		f.passing = passing
-		f.link.sendReport(protocol.Report{Order: f.order.Number, Passing: passing})
+		f.link.sendReport(protocol.Report{Order: f.order.Number, Passing: passing, Shares: f.mode.hasExec()})
 	}
 }

@@ -123,7 +123,11 @@ func (g *guardProcess) ask() {
 		if start != 0 && !c.commands.Grant(c.now, permits.Start{Program: g.id, Number: start}) {
 			return guard.Reply{Err: errNoReply}
 		}
-		return c.reply()
+		a := c.reply()
+		if start != 0 && a.Active && c.permits != nil && !c.permits.PortsFree(a.Term) {
+			return guard.Reply{Err: errNoReply}
+		}
+		return a
 	}, func(a guard.Reply) {
 		a.Sent, a.Start = sent, start
 		if start != 0 && g.keeper == nil {

@@ -86,6 +86,13 @@ func (w *world) judgeExclusion() {
 	}
 }
 
+// judgePorts checks that the forwarder has left the app's ports.
+func (p *pod) judgePorts(event string) {
+	if p.forwarder != nil && p.forwarder.atPorts {
+		p.fail("the forwarder of %s has the app's ports when %s", p.name, event)
+	}
+}
+
 // judgeKill checks that SIGKILL never comes without the stop signal, unless a fault has used up the
 // time for it.
 func (c *command) judgeKill() {

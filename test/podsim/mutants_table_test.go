@@ -100,7 +100,7 @@ func mutants() []mutant {
 				`!report.Passing && report.Order >= p.granted`, `!report.Passing`)},
 		{"a permit for the forwarder is sent after the release", overlap, in(forwarded, mixed),
 			edit(forwardsFile,
-				`return s.term() == u.Term && s.Active() == u.active`, `return s.term() == u.Term || true`)},
+				`return s.term() == u.Term && s.Active() == u.active`, `return true`)},
 		{"a silent forwarder keeps the lease", outage, in(forwarded, mixed),
 			edit(forwardsFile,
 				`case active && now < p.heard+permits.Patience(p.ttl):`, `case active:`)},

@@ -9,11 +9,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/podlease/podlease/internal/cli/manifest"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -44,18 +44,27 @@ type podPort struct {
 	container string
 	// declared is the index in the container's ports, or -1.
 	declared int
+	// sharing is that of the mode server.
+	sharing podplan.Sharing
 }
+
+func (p podPort) shared() bool { return p.sharing == podplan.Shared }
+
+// forwardName is the port's name in podlease.io/forward.
+func (p podPort) forwardName() string { return cmp.Or(p.name, podplan.NumberName(p.number)) }
 
 func (l link) port() corev1.ServicePort { return l.service.Spec.Ports[l.index] }
 
 func (l link) headless() bool { return l.service.Spec.ClusterIP == corev1.ClusterIPNone }
 
-func (l link) forwardable() bool { return !l.headless() && podplan.IsTCP(l.port().Protocol) }
+func (l link) forwardable() bool {
+	return (!l.headless() || l.shared()) && podplan.IsTCP(l.port().Protocol)
+}
 
 // obstacle says why the forwarder does not suit the link's clients, or is empty.
 func (l link) obstacle() string {
 	switch {
-	case l.headless():
+	case l.headless() && !l.shared():
 		return "is headless"
 	case !podplan.IsTCP(l.port().Protocol):
 		return "uses " + string(l.port().Protocol)
@@ -77,9 +86,12 @@ func (p *planner) forMetrics(l link) bool {
 }
 
 func (p *planner) links() (links []link) {
+	server := p.today.Outline
+	server.Exec = true
 	for _, s := range p.services {
 		for n, port := range s.Spec.Ports {
 			if target, ok := p.podPortOf(port); ok {
+				target.sharing = server.SharingOf(target.number)
 				links = append(links, link{s, n, target})
 			}
 		}
@@ -98,24 +110,28 @@ func (p *planner) findClients() []link {
 
 // podPortOf gives a number that no container declares to the app.
 func (p *planner) podPortOf(port corev1.ServicePort) (podPort, bool) {
-	spec := p.today.Pod.Spec
+	pod := p.today.Pod.Spec
 	number, named := cmp.Or(port.TargetPort.IntVal, port.Port), port.TargetPort.Type == intstr.String
 	matches := func(c corev1.ContainerPort) bool {
 		return cmp.Or(c.Protocol, corev1.ProtocolTCP) == cmp.Or(port.Protocol, corev1.ProtocolTCP) &&
 			(named && c.Name == port.TargetPort.StrVal || !named && c.ContainerPort == number)
 	}
-	for n, c := range slices.Concat(spec.Containers, spec.InitContainers) {
+	for n, c := range slices.Concat(pod.Containers, pod.InitContainers) {
 		at := slices.IndexFunc(c.Ports, matches)
 		switch {
-		case at >= 0 && n < len(spec.Containers):
-			return podPort{c.Ports[at].ContainerPort, c.Ports[at].Name, fmt.Sprint("/containers/", n), at}, true
+		case at >= 0 && n < len(pod.Containers):
+			return declaredPort(c, fmt.Sprint("/containers/", n), at), true
 		case at >= 0 && podview.IsNativeSidecar(&c):
-			container := fmt.Sprint("/initContainers/", n-len(spec.Containers))
-			return podPort{c.Ports[at].ContainerPort, c.Ports[at].Name, container, at}, true
+			container := fmt.Sprint("/initContainers/", n-len(pod.Containers))
+			return declaredPort(c, container, at), true
 		}
 	}
-	app := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == p.today.AppName() })
-	return podPort{number, "", fmt.Sprint("/containers/", app), -1}, !named && app >= 0
+	app := slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == p.today.AppName() })
+	return podPort{number: number, container: fmt.Sprint("/containers/", app), declared: -1}, !named && app >= 0
+}
+
+func declaredPort(c corev1.Container, pointer string, at int) podPort {
+	return podPort{number: c.Ports[at].ContainerPort, name: c.Ports[at].Name, container: pointer, declared: at}
 }
 
 func (p *planner) leadsToApp(l link) bool {
@@ -144,58 +160,42 @@ func (p *planner) chooseReach() {
 
 // chooseForwards lists the ports only if the Services show that the mode's own choice is wrong.
 func (p *planner) chooseForwards() {
-	byMode := podplan.ClientPorts(p.today.App)
-	names := slices.DeleteFunc(slices.Clone(byMode), func(name string) bool {
-		return slices.ContainsFunc(p.links(), func(l link) bool { return l.name == name && p.forMetrics(l) }) &&
-			!slices.ContainsFunc(p.clients, func(l link) bool { return l.name == name })
+	names := slices.DeleteFunc(podplan.ClientPorts(p.today.App), func(name string) bool {
+		return slices.ContainsFunc(p.links(), func(l link) bool { return l.forwardName() == name && p.forMetrics(l) }) &&
+			!slices.ContainsFunc(p.clients, func(l link) bool { return l.forwardName() == name })
 	})
+	app := cmp.Or(p.today.App, &corev1.Container{}).DeepCopy()
 	for _, l := range p.forwarded() {
-		if slices.Contains(names, l.name) {
-			continue
+		if !slices.Contains(names, l.forwardName()) {
+			names = append(names, l.forwardName())
 		}
-		names = append(names, l.name)
-		if p.leadsToApp(l) && !podsettings.IsMetricsPort(l.name) {
-			byMode = append(byMode, l.name) // once a step has named the port
+		if l.name == "" && !l.shared() && p.leadsToApp(l) { // a step names the port
+			app.Ports = append(app.Ports, corev1.ContainerPort{Name: l.forwardName(), ContainerPort: l.number})
 		}
 	}
-	if !slices.Equal(names, byMode) && len(names) > 0 && !p.today.Forwards() {
+	if !slices.Equal(names, slices.Compact(podplan.ClientPorts(app))) && len(names) > 0 && !p.today.Forwards() {
 		p.set(annotations.Forward, strings.Join(names, ","))
 	}
 }
 
-// forwarded returns the links that must lead to the forwarder, each with the future name of its
-// port.
-func (p *planner) forwarded() (links []link) {
-	for _, l := range p.clients {
-		isForwarder := func(r podplan.Route) bool { return r.Listen == l.number }
-		if !l.forwardable() || slices.ContainsFunc(p.today.Routes, isForwarder) {
-			continue
-		}
-		if n := slices.IndexFunc(links, func(other link) bool { return other.number == l.number }); n >= 0 {
-			l.name = cmp.Or(l.name, links[n].name)
-		}
-		if l.name == "" {
-			l.name = p.newPortName(l, links)
-		}
-		links = append(links, l)
+// forwarded returns the links that must lead to the forwarder.
+func (p *planner) forwarded() []link {
+	return slices.DeleteFunc(slices.Clone(p.clients), func(l link) bool {
+		return !l.forwardable() || slices.ContainsFunc(p.today.Routes, func(r podplan.Route) bool { return r.Listen == l.number })
+	})
+}
+
+// needNames returns the forwarded links at whose number a standby may not answer, each with the
+// future name of its port.
+func (p *planner) needNames() []link {
+	links := slices.DeleteFunc(p.forwarded(), link.shared)
+	for n, l := range links {
+		links[n].name = l.forwardName()
 	}
 	return links
 }
 
-// newPortName prefers the name that the port has in the Service.
-func (p *planner) newPortName(l link, others []link) string {
-	name := l.port().Name
-	taken := slices.ContainsFunc(others, func(other link) bool { return other.name == name })
-	for _, c := range slices.Concat(p.today.Pod.Spec.Containers, p.today.Pod.Spec.InitContainers) {
-		taken = taken || slices.ContainsFunc(c.Ports, func(port corev1.ContainerPort) bool { return port.Name == name })
-	}
-	if taken || len(validation.IsValidPortName(name)) > 0 {
-		return fmt.Sprint("tcp-", l.number)
-	}
-	return name
-}
-
-// namePorts gives each forwarded port a name.
+// namePorts gives a name to each port that a Service must name.
 func (p *planner) namePorts() {
 	var changes []change
 	var names []string
@@ -203,7 +203,7 @@ func (p *planner) namePorts() {
 	for n, c := range p.today.Pod.Spec.Containers {
 		hasPorts[fmt.Sprint("/containers/", n)] = len(c.Ports) > 0
 	}
-	for _, l := range p.forwarded() {
+	for _, l := range p.needNames() {
 		if _, named := podplan.NamedPort(p.today.Pod, l.name); named != nil || slices.Contains(names, l.name) {
 			continue
 		}
@@ -221,7 +221,7 @@ func (p *planner) namePorts() {
 		}
 	}
 	if len(changes) > 0 {
-		p.step("Give the ports names. The forwarder finds a port by its name.", p.edit(p.workload(), changes))
+		p.step("Give the ports names, for the next step.", p.edit(p.workload(), changes))
 	}
 }
 
@@ -229,9 +229,14 @@ func (p *planner) namePorts() {
 // because a Service drops each Pod that lacks the name in its targetPort.
 func (p *planner) targetNames() {
 	var commands []string
-	for _, l := range p.forwarded() {
+	var instead string
+	for _, l := range p.needNames() {
 		if l.port().TargetPort.Type == intstr.String {
 			continue
+		}
+		if l.sharing == podplan.SharedIfAllowed {
+			instead = fmt.Sprintf(" For a number below %d, that depends on the container runtime: you can set the sysctl "+
+				`%s to "0" in the Pod's securityContext instead.`, spec.FirstFreePort, spec.LowPortSysctl)
 		}
 		p.checkOtherPods(l)
 		port := fmt.Sprint("/spec/ports/", l.index)
@@ -240,7 +245,7 @@ func (p *planner) targetNames() {
 	}
 	if len(commands) > 0 {
 		p.step("Set each targetPort to the name of the port, when all Pods have that name. The number would "+
-			"bypass the forwarder, and reach standbys, which refuse connections.",
+			"bypass the forwarder, and reach standbys, which refuse connections."+instead,
 			slices.Concat([]string{p.awaitRollout()}, commands)...)
 		p.withHelm(helmService)
 	}

@@ -1,6 +1,7 @@
 package adopt_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -179,7 +180,10 @@ func (w *world) check(first, now state) (problems []string) {
 			if _, found := podplan.NamedPort(w.rolledOut.Pod, name); name != "" && found == nil {
 				problems = append(problems, "the Service needs a name that the Pods lack")
 			}
-			if name == "" && now.Forwards() {
+			answers := func(r podplan.Route) bool {
+				return r.App == cmp.Or(port.TargetPort.IntVal, port.Port) && r.Sharing == podplan.Shared
+			}
+			if name == "" && now.Forwards() && !slices.ContainsFunc(now.Routes, answers) {
 				problems = append(problems, "the Service bypasses the forwarder")
 			}
 		}

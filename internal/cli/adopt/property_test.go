@@ -187,8 +187,10 @@ func (s state) inVain() string {
 			continue
 		}
 		forwarded := func(p corev1.ServicePort) bool {
-			return service.Spec.ClusterIP != corev1.ClusterIPNone &&
-				slices.ContainsFunc(s.Routes, func(r podplan.Route) bool { return r.Name == p.TargetPort.StrVal })
+			return slices.ContainsFunc(s.Routes, func(r podplan.Route) bool {
+				named, headless := r.Name == p.TargetPort.StrVal, service.Spec.ClusterIP == corev1.ClusterIPNone
+				return named && !headless || r.Sharing == podplan.Shared && (named || r.App == p.TargetPort.IntVal)
+			})
 		}
 		for _, p := range service.Spec.Ports {
 			_, target := podplan.NamedPort(s.Pod, "metrics")

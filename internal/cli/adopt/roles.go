@@ -41,10 +41,12 @@ func (p *planner) reachesStandbys(s *corev1.Service) bool {
 	forwarded := func(l link) bool {
 		if p.usesPodlease() {
 			return l.forwardable() && slices.ContainsFunc(p.today.Routes, func(r podplan.Route) bool {
-				return r.Name == l.port().TargetPort.StrVal || r.Listen == l.number
+				return r.Name == l.port().TargetPort.StrVal || r.Listen == l.number ||
+					r.App == l.number && r.Sharing == podplan.Shared
 			})
 		}
-		return p.reach == byForwarder && l.forwardable() && !p.forMetrics(l)
+		return p.reach == byForwarder && l.forwardable() && !p.forMetrics(l) &&
+			slices.ContainsFunc(p.forwarded(), func(other link) bool { return other.number == l.number })
 	}
 	links := p.linksOf(s)
 	keepsPods := slices.ContainsFunc(links, forwarded) || len(p.sharers(s)) > 0

@@ -140,15 +140,15 @@ func (p *planner) openNetwork() {
 	}
 	policies := slices.Compact(slices.Sorted(slices.Values(slices.Concat(ingress, egress))))
 	if len(policies) > 0 && p.reach == byForwarder {
-		p.step(fmt.Sprintf("Allow the forwarder's ports beside NetworkPolicy %s: %s. A rule for the app's own number "+
-			"will let no client in.", strings.Join(policies, ", "), p.forwarderPorts()))
+		p.step(fmt.Sprintf("Allow the forwarder's ports beside NetworkPolicy %s: %s. A targetPort with a name "+
+			"leads to these, and not to the app's own number.", strings.Join(policies, ", "), p.forwarderPorts()))
 	}
 }
 
 func (p *planner) forwarderPorts() string {
 	var texts []string
 	for _, l := range p.forwarded() {
-		if forwards, err := podsettings.ParseForwards(l.name); err == nil {
+		if forwards, err := podsettings.ParseForwards(l.forwardName()); err == nil {
 			texts = append(texts, fmt.Sprintf("%d for clients, and %d between the Pods in both directions",
 				forwards[0].Listen, forwards[0].Peer))
 		}

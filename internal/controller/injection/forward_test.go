@@ -122,7 +122,7 @@ func TestWrongForwardIsRefused(t *testing.T) {
 	} {
 		refused(t, server("forward", value), annotations.Forward, want)
 	}
-	refused(t, pod("forward", "http"), "give the app's container a named port")
+	refused(t, pod("forward", "http"), `write its number as in "tcp-8080"`)
 	refused(t, server("forward-memory", "32Mi"), "at least 48Mi")
 	refused(t, server("forward-wait", "0s"), annotations.ForwardWait)
 	p := server()
@@ -170,6 +170,58 @@ func TestDeletedPodStopsForwardingToItsAppBeforeTheAppEnds(t *testing.T) {
 		}
 		if hook != c.hook || sleeps != c.sleeps {
 			t.Errorf("%s: hook %s, sleep %v; want %s, %v", name, hook, sleeps, c.hook, c.sleeps)
+		}
+	}
+}
+
+func sharedPorts(t *testing.T, p *corev1.Pod) string {
+	t.Helper()
+	for _, e := range forwarder(t, inject(t, p).Pod).Env {
+		if e.Name == "PODLEASE_SHARED_PORTS" {
+			return e.Value
+		}
+	}
+	return ""
+}
+
+func TestAStandbyAnswersOnlyAtPortsThatNothingElseNeeds(t *testing.T) {
+	get, always := &corev1.HTTPGetAction{Port: intstr.FromInt32(8080)}, new(corev1.ContainerRestartPolicyAlways)
+	probe := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: get}}
+	for name, tt := range map[string]struct {
+		change func(*corev1.Pod)
+		want   string
+	}{
+		"a probe of the app":  {func(p *corev1.Pod) { p.Spec.Containers[0].LivenessProbe = probe.DeepCopy() }, "http,mqtt"},
+		"the app always runs": {func(p *corev1.Pod) { delete(p.Annotations, annotations.OnLoss) }, ""},
+		"a hook would reach the active app": {func(p *corev1.Pod) {
+			byName := &corev1.LifecycleHandler{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromString("http")}}
+			p.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: byName}
+		}, "mqtt"},
+		"a probe of a native sidecar would": {func(p *corev1.Pod) {
+			p.Spec.InitContainers = []corev1.Container{{Name: "agent", RestartPolicy: always, ReadinessProbe: probe}}
+		}, "mqtt"},
+		"another container has the port": {func(p *corev1.Pod) {
+			p.Spec.Containers[0].Ports = serverPorts()[:1]
+			p.Spec.Containers = append(p.Spec.Containers, corev1.Container{Name: "proxy", Ports: serverPorts()[1:2]})
+		}, "http"},
+	} {
+		p := server("forward", "http,mqtt", "on-loss", "exec", "app-container", "app")
+		p.Spec.Containers[0].Command = []string{"/app"}
+		tt.change(p)
+		if got, again := sharedPorts(t, p), sharedPorts(t, inject(t, p).Pod); got != tt.want || again != tt.want {
+			t.Errorf("%s: shared ports %q, and %q in a second call, want %q", name, got, again, tt.want)
+		}
+	}
+}
+
+func TestAPortWithoutANameIsForwardedByItsNumber(t *testing.T) {
+	byMode, undeclared := withMode("server"), withMode("server", "forward", "tcp-8080")
+	byMode.Spec.Containers[0].Ports = []corev1.ContainerPort{{ContainerPort: 8080}, {Name: "metrics", ContainerPort: 9090}}
+	undeclared.Spec.Containers[0].Ports = nil
+	for _, p := range []*corev1.Pod{byMode, undeclared} {
+		once := inject(t, p).Pod
+		if got := sharedPorts(t, p); got != "tcp-8080" || !equality.Semantic.DeepEqual(once, inject(t, once).Pod) {
+			t.Errorf("shared ports %q, want tcp-8080, and no change in a second call", got)
 		}
 	}
 }

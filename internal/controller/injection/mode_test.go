@@ -96,7 +96,7 @@ func TestARefusalNamesTheModeThatTheUserWrote(t *testing.T) {
 	for p, parts := range map[*corev1.Pod][]string{
 		withMode("Worker"): {at, `"Worker"`, modes},
 		withMode(""):       {at, modes},
-		noPort:             {at, `container "app" has no named TCP port`, `the mode "worker"`},
+		noPort:             {at, `container "app" declares no TCP port`, `the mode "worker"`},
 		onlyMetrics:        {at, "metrics does not count"},
 		noCommand:          {`podlease.io/mode: "worker" runs the container's command`},
 		host:               {`does not work with podlease.io/mode: "ask"`},

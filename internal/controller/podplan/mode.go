@@ -2,6 +2,7 @@ package podplan
 
 import (
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -22,15 +23,27 @@ func (o *Outline) applyMode() {
 	}
 }
 
-// ClientPorts returns the names of the ports that the mode server forwards, if c is the app.
+// ClientPorts returns the names of the ports that the mode server forwards, if c is the app. Ports
+// without a name count only if there is no other.
 func ClientPorts(c *corev1.Container) (names []string) {
 	if c == nil {
 		return nil
 	}
+	var unnamed []string
 	for _, p := range c.Ports {
-		if p.Name != "" && IsTCP(p.Protocol) && !podsettings.IsMetricsPort(p.Name) {
-			names = append(names, p.Name)
+		isAlias := func(o corev1.ContainerPort) bool {
+			return o.Name != "" && o.ContainerPort == p.ContainerPort && IsTCP(o.Protocol)
 		}
+		switch {
+		case !IsTCP(p.Protocol), podsettings.IsMetricsPort(p.Name):
+		case p.Name != "":
+			names = append(names, p.Name)
+		case !slices.ContainsFunc(c.Ports, isAlias):
+			unnamed = append(unnamed, NumberName(p.ContainerPort))
+		}
+	}
+	if len(names) == 0 {
+		return slices.Compact(unnamed)
 	}
 	return names
 }
@@ -66,7 +79,7 @@ func (p *Plan) checkServer() {
 	if !p.FromMode(annotations.Forward) || p.modeDefaults[annotations.Forward] != "" {
 		return
 	}
-	p.invalid(annotations.Mode, p.Mode, fmt.Sprintf("container %q has no named TCP port for clients (a port for "+
-		"metrics does not count): name one, as in ports: [{name: http, containerPort: 8080}], or list other ports in %s, "+
+	p.invalid(annotations.Mode, p.Mode, fmt.Sprintf("container %q declares no TCP port for clients (a port for "+
+		"metrics does not count): add one, as in ports: [{name: http, containerPort: 8080}], or list other ports in %s, "+
 		"or use the mode %q", p.AppName(), annotations.Forward, annotations.ModeWorker))
 }

@@ -36,6 +36,7 @@ func (o Outline) findRoutes() ([]Route, error) {
 	}
 	var routes []Route
 	for _, f := range forwards {
+		o.nameByNumber(f.Name)
 		_, port := NamedPort(pod, f.Name)
 		if port == nil {
 			return nil, fmt.Errorf("no container has a TCP port with the name %q, and podlease forwards only TCP: %s",
@@ -44,6 +45,29 @@ func (o Outline) findRoutes() ([]Route, error) {
 		routes = append(routes, Route{f, port.ContainerPort, o.SharingOf(port.ContainerPort)})
 	}
 	return routes, nil
+}
+
+// NumberName is the name in podlease.io/forward of a port that has none in the Pod.
+func NumberName(number int32) string { return fmt.Sprint("tcp-", number) }
+
+// nameByNumber gives a NumberName to its port. A number that no container declares is the app's.
+func (o Outline) nameByNumber(name string) {
+	parsed, _ := strconv.ParseUint(strings.TrimPrefix(name, "tcp-"), 10, 16)
+	number := int32(parsed)
+	if _, named := NamedPort(o.Pod, name); named != nil || number == 0 || name != NumberName(number) {
+		return
+	}
+	for _, c := range servers(o.Pod) {
+		for n, p := range c.Ports {
+			if p.ContainerPort == number && IsTCP(p.Protocol) {
+				c.Ports[n].Name = cmp.Or(p.Name, name)
+				return
+			}
+		}
+	}
+	if o.App != nil {
+		o.App.Ports = append(o.App.Ports, corev1.ContainerPort{Name: name, ContainerPort: number, Protocol: corev1.ProtocolTCP})
+	}
 }
 
 // restoreNames gives the names back to the app's ports, if an earlier call has moved them.
@@ -98,7 +122,7 @@ func portChoices(pod *corev1.Pod) string {
 		}
 	}
 	if len(names) == 0 {
-		return "give the app's container a named port, such as ports: [{name: http, containerPort: 8080}]"
+		return `for a port without a name, write its number as in "tcp-8080"`
 	}
 	return "use one of " + strings.Join(names, ", ")
 }

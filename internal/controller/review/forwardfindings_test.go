@@ -67,8 +67,22 @@ func TestSettingsThatLeaveAGapInSpiteOfTheForwarder(t *testing.T) {
 func TestForwardedPortUnderExecNeedsNoRoleInItsService(t *testing.T) {
 	d := forwarding("on-loss", "exec")
 	expectFinding(t, d, serviceTo("http"))
-	expectFinding(t, d, serviceTo("8080"), "bypasses")
+	expectFinding(t, d, serviceTo("8080"))
 	expectFinding(t, d, serviceTo("mqtt"), "its selector needs podlease.io/role")
+}
+
+func TestNumberAtWhichAStandbyMayNotAnswer(t *testing.T) {
+	d := forwarding("on-loss", "exec")
+	pod := &d.Spec.Template.Spec
+	pod.Containers[0].Ports[0].ContainerPort = 80
+	expectFinding(t, d, serviceTo("80"), "some container runtimes", `net.ipv4.ip_unprivileged_port_start to "80"`)
+	pod.SecurityContext = &corev1.PodSecurityContext{
+		Sysctls: []corev1.Sysctl{{Name: "net.ipv4.ip_unprivileged_port_start", Value: "80"}},
+	}
+	expectFinding(t, d, serviceTo("80"))
+	drain := &corev1.LifecycleHandler{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromInt32(80)}}
+	pod.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: drain}
+	expectFinding(t, d, serviceTo("80"), "bypasses the forwarder", "httpGet hook", `targetPort to "http"`)
 }
 
 func TestServiceForAnAppThatIsNotReady(t *testing.T) {

@@ -43,6 +43,7 @@ type Relay struct {
 
 	machine      *routing.Machine
 	decision     routing.Decision
+	mayShare     bool            // the machine's AtAppPorts, at the time of the decision
 	order        protocol.Order  // the last one
 	reported     protocol.Report // the last one
 	connections  int
@@ -147,7 +148,7 @@ func (r *Relay) applyOrder() bool {
 // connections that the timer guards, and before it opens new ones.
 func (r *Relay) decide() error {
 	before := r.decision
-	r.decision = r.machine.Decide(r.now)
+	r.decision, r.mayShare = r.machine.Decide(r.now), r.machine.AtAppPorts(r.now)
 	if before.OpenTerm != r.decision.OpenTerm {
 		r.cut(func(*connection) bool { return true })
 	}

@@ -47,7 +47,7 @@ func (r *Relay) addSharedPorts(p *port) {
 	}
 }
 
-func (r *Relay) atAppPorts() bool { return r.decision.AtAppPorts && !r.stopped() }
+func (r *Relay) atAppPorts() bool { return r.mayShare && !r.stopped() }
 
 // leaveAppPorts comes before each dial and each report. So the relay never dials itself, and a
 // report confirms that the ports are free. Accepted connections stay.

@@ -49,8 +49,6 @@ type Decision struct {
 	OpenTerm string
 	// IdleLimit is how long one of these connections may be idle. Without a limit it is 0.
 	IdleLimit time.Duration
-	// AtAppPorts says that the forwarder listens at the app's own ports (rule 27).
-	AtAppPorts bool
 	// KillAt is when the kernel must kill a forwarder that may still pass bytes to the app.
 	KillAt time.Duration
 	// Until is when the decision changes without a new order.
@@ -154,10 +152,13 @@ func (m *Machine) Decide(now time.Duration) Decision {
 	default:
 		d.Route = Route{StoppingApp, m.podIP, m.permit.Term}
 	}
-	// A frozen sidecar sends no order. Its command is dead when the permit has expired and another
-	// Pod has the term.
-	d.AtAppPorts = m.standby || !m.withdrawn && d.Route.Target == Peer && !before(m.permit.Deadline)
 	return d
+}
+
+// AtAppPorts reports whether the forwarder listens at the app's own ports (rule 27). A frozen sidecar
+// sends no order, but its command is dead when the permit has expired and another Pod has the term.
+func (m *Machine) AtAppPorts(now time.Duration) bool {
+	return m.standby || !m.withdrawn && now >= m.permit.Deadline && MayDial(m.podIP, m.holder.IP)
 }
 
 // MayDial reports whether another Pod can have this address. Loopback leads to the Pod's private

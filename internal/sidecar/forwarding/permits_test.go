@@ -15,7 +15,9 @@ const s = time.Second
 
 var (
 	active    = state{Leadership: election.Leadership{Role: election.Active, Term: "term", ValidFor: 7 * s}}
-	finishing = state{election.Leadership{Term: "term", Finishing: true, FinishFor: 60 * s, HeldFor: 7 * s}, true}
+	finishing = state{
+		Leadership: election.Leadership{Term: "term", Finishing: true, FinishFor: 60 * s, HeldFor: 7 * s}, toldToStop: true,
+	}
 )
 
 // granted returns the permits of a holder whose forwarder has confirmed a permit until 10 s.
