@@ -71,7 +71,7 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 	})
 	f.Texts(&o.filenames, settings.Flag{
 		Name: "filename", Short: "f", Usage: "read this manifest instead of a cluster; you can repeat the flag",
-		Allowed: `a file with YAML documents or JSON, a directory, or "-" for standard input`,
+		Allowed: `a file with YAML documents or JSON, a directory, a URL, or "-" for standard input`,
 	})
 	f.Bool(&o.recursive, false, settings.Flag{
 		Name: "recursive", Short: "R", Usage: "also read the subdirectories of a directory in --filename",

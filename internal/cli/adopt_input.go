@@ -6,12 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -102,7 +101,7 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 	apps := appsv1.SchemeGroupVersion.WithResource
 	for _, kind := range []schema.GroupVersionResource{
 		corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"),
-		autoscalingv1.SchemeGroupVersion.WithResource("horizontalpodautoscalers"),
+		autoscalingv2.SchemeGroupVersion.WithResource("horizontalpodautoscalers"),
 		networkingv1.SchemeGroupVersion.WithResource("networkpolicies"),
 		apps("deployments"), apps("statefulsets"), apps("daemonsets"),
 	} {
@@ -149,7 +148,7 @@ func (o *adoptOptions) readFiles(ctx context.Context) (objects []metav1.Object, 
 		files = append(files, found...)
 	}
 	for _, file := range files {
-		read, err := until(ctx, func() ([]metav1.Object, error) { return readManifestFile(file) })
+		read, err := until(ctx, func() ([]metav1.Object, error) { return manifest.ReadFile(ctx, file) })
 		if err != nil {
 			return nil, rejectFile(file, err)
 		}
@@ -178,18 +177,6 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 		}
 	}
 	return f, nil
-}
-
-func readManifestFile(name string) ([]metav1.Object, error) {
-	if name == manifest.Stdin {
-		return manifest.Read(os.Stdin)
-	}
-	file, err := os.Open(name) //nolint:gosec // the user names the file
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	return manifest.Read(file)
 }
 
 // skips reports whether the object is a hook of Helm, which counts only by its name.

@@ -118,6 +118,7 @@ func Decide(facts Facts, wish Wish) Plan {
 		p.sayGain()
 		p.warnAboutSurroundings()
 	}
+	p.checkAutoscaler()
 	p.askWebhook()
 	if len(p.Blockers) > 0 {
 		p.Steps, p.WayBack, p.Gain, p.GainText = []Step{}, []Step{}, "", ""

@@ -21,7 +21,7 @@ const (
 	// patch could, but Helm 4 would then refuse each later change of the patch's fields.
 	helmRecreate = "give Helm 4 --server-side=false, or it refuses this strategy. Later upgrades keep that setting " +
 		"until you give --server-side=true."
-	helmService  = "if the chart has no value for this, use a post-renderer, or add no standby. An upgrade may undo " +
+	helmService = "if the chart has no value for this, use a post-renderer, or add no standby. An upgrade may undo " +
 		"a patch, and standbys would then refuse clients."
 )
 

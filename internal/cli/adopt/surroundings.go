@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -85,8 +85,8 @@ func (p *planner) warnAboutHeadless() {
 	}
 }
 
-func (p *planner) autoscaler() *autoscalingv1.HorizontalPodAutoscaler {
-	for _, a := range all[*autoscalingv1.HorizontalPodAutoscaler](p.Beside) {
+func (p *planner) autoscaler() *autoscalingv2.HorizontalPodAutoscaler {
+	for _, a := range all[*autoscalingv2.HorizontalPodAutoscaler](p.Beside) {
 		if ref := a.Spec.ScaleTargetRef; ref.Kind == p.Kind && ref.Name == p.Name {
 			return a
 		}
@@ -100,6 +100,16 @@ func (p *planner) followAutoscaler() {
 	if a != nil && a.Spec.MinReplicas != nil && p.shape.replicas > 0 && p.shape.replicas < *a.Spec.MinReplicas {
 		p.shape.replicas = *a.Spec.MinReplicas
 		_ = p.merge(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas})) // only for the checks
+	}
+}
+
+// checkAutoscaler is for an autoscaler that still scales after the steps.
+func (p *planner) checkAutoscaler() {
+	if a := p.autoscaler(); a != nil && p.pinned == 0 {
+		w, _ := p.afterSteps()
+		a = a.DeepCopy()
+		a.Namespace = w.Namespace // a manifest may name none
+		p.Warnings = append(p.Warnings, podplan.Texts(w.Autoscaled(a))...)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -41,8 +40,7 @@ func newObjects(rc *rest.Config, client *http.Client) (*objects, error) {
 	scheme := runtime.NewScheme()
 	kinds := runtime.SchemeBuilder{
 		admissionregistrationv1.AddToScheme, authorizationv1.AddToScheme, corev1.AddToScheme, discoveryv1.AddToScheme,
-		appsv1.AddToScheme, autoscalingv1.AddToScheme, batchv1.AddToScheme, networkingv1.AddToScheme,
-		autoscalingv2.AddToScheme,
+		appsv1.AddToScheme, autoscalingv2.AddToScheme, batchv1.AddToScheme, networkingv1.AddToScheme,
 	}
 	if err := kinds.AddToScheme(scheme); err != nil {
 		return nil, err

@@ -1,19 +1,22 @@
 package manifest
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // Stdin is the name of the standard input.
 const Stdin = "-"
 
 // Files returns the files that kubectl reads for a value of --filename: a file, a directory, a
-// pattern, or a list of them with commas.
+// pattern, a URL, or a list of them with commas.
 func Files(value string, recursive bool) (files []string, err error) {
 	names := []string{value}
 	if _, err := os.Stat(value); err != nil {
@@ -37,10 +40,23 @@ func Files(value string, recursive bool) (files []string, err error) {
 	return files, nil
 }
 
-func filesAt(root string, recursive bool) (files []string, err error) {
-	if strings.Contains(root, "://") {
-		return nil, errors.New("adopt downloads no manifest: want a file, a directory, or - for standard input")
+// ReadFile is [Read] for a name that [Files] has returned.
+func ReadFile(ctx context.Context, name string) ([]metav1.Object, error) {
+	switch {
+	case name == Stdin:
+		return Read(os.Stdin)
+	case strings.HasPrefix(name, "https://"), strings.HasPrefix(name, "http://"):
+		return download(ctx, name, downloadTimeout)
 	}
+	file, err := os.Open(name) //nolint:gosec // the user names the file
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return Read(file)
+}
+
+func filesAt(root string, recursive bool) (files []string, err error) {
 	if info, err := os.Stat(root); root == Stdin || err != nil || !info.IsDir() {
 		return []string{root}, nil //nolint:nilerr // opening the file gives the error
 	}

@@ -3,7 +3,7 @@ package manifest
 import (
 	"cmp"
 
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -11,7 +11,7 @@ import (
 type scaledObject struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              struct {
-		ScaleTargetRef  autoscalingv1.CrossVersionObjectReference `json:"scaleTargetRef"`
+		ScaleTargetRef  autoscalingv2.CrossVersionObjectReference `json:"scaleTargetRef"`
 		MinReplicaCount *int32                                    `json:"minReplicaCount"`
 		MaxReplicaCount int32                                     `json:"maxReplicaCount"`
 	} `json:"spec"`
@@ -21,15 +21,15 @@ type scaledObject struct {
 const defaultMaxReplicaCount = 100
 
 // autoscaler returns the object that KEDA would create in a cluster.
-func (s *scaledObject) autoscaler() *autoscalingv1.HorizontalPodAutoscaler {
+func (s *scaledObject) autoscaler() *autoscalingv2.HorizontalPodAutoscaler {
 	target := s.Spec.ScaleTargetRef
 	target.Kind = cmp.Or(target.Kind, "Deployment")
-	return &autoscalingv1.HorizontalPodAutoscaler{
+	return &autoscalingv2.HorizontalPodAutoscaler{
 		ObjectMeta: metav1.ObjectMeta{
 			Name: s.Name, Namespace: s.Namespace,
 			OwnerReferences: []metav1.OwnerReference{{Kind: "ScaledObject", Name: s.Name, Controller: new(true)}},
 		},
-		Spec: autoscalingv1.HorizontalPodAutoscalerSpec{
+		Spec: autoscalingv2.HorizontalPodAutoscalerSpec{
 			ScaleTargetRef: target, MinReplicas: s.Spec.MinReplicaCount,
 			MaxReplicas: cmp.Or(s.Spec.MaxReplicaCount, defaultMaxReplicaCount),
 		},

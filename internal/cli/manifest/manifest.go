@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -96,8 +96,11 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	if err := unmarshal(value, object); err != nil {
 		return fmt.Errorf("%s: %w", kind.Kind, err)
 	}
-	if scaled, ok := object.(*scaledObject); ok {
-		object = scaled.autoscaler()
+	switch o := object.(type) {
+	case *scaledObject:
+		object = o.autoscaler()
+	case *autoscalingv2.HorizontalPodAutoscaler:
+		defaultMetric(o)
 	}
 	object.SetName(cmp.Or(object.GetName(), strings.TrimSuffix(object.GetGenerateName(), "-")))
 	if len(validation.IsDNS1123Subdomain(object.GetName())) > 0 {
@@ -108,6 +111,15 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	}
 	r.objects = append(r.objects, object)
 	return nil
+}
+
+// defaultMetric does as the API server. That metric is also the only one of autoscaling/v1.
+func defaultMetric(a *autoscalingv2.HorizontalPodAutoscaler) {
+	if len(a.Spec.Metrics) == 0 {
+		a.Spec.Metrics = []autoscalingv2.MetricSpec{{Resource: &autoscalingv2.ResourceMetricSource{
+			Name: corev1.ResourceCPU, Target: autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType},
+		}}}
+	}
 }
 
 var kindName = regexp.MustCompile(`^[A-Z][A-Za-z0-9]*$`)
@@ -169,7 +181,7 @@ func newObject(kind schema.GroupKind) metav1.Object {
 	case "PersistentVolumeClaim":
 		return &corev1.PersistentVolumeClaim{}
 	case "HorizontalPodAutoscaler.autoscaling": // all versions have the same target and limits
-		return &autoscalingv1.HorizontalPodAutoscaler{}
+		return &autoscalingv2.HorizontalPodAutoscaler{}
 	case "ScaledObject.keda.sh":
 		return &scaledObject{}
 	case "NetworkPolicy.networking.k8s.io":

@@ -102,7 +102,7 @@ func TestFilesAreThoseOfKubectl(t *testing.T) {
 		{"d/*.json,-,d/sub", false, "[d/b.json - d/sub/e.yaml] <nil>"},
 		{"x,y", false, "[x,y] <nil>"},
 		{".", false, "--recursive"},
-		{"http://127.0.0.1:1/a.yaml", false, "downloads no manifest"},
+		{"http://127.0.0.1:1/a.yaml?b,d/sub", false, "[http://127.0.0.1:1/a.yaml?b d/sub/e.yaml] <nil>"},
 	} {
 		if got := fmt.Sprint(manifest.Files(tc.value, tc.recursive)); !strings.Contains(got, tc.want) {
 			t.Errorf("%s: got %s, want %s", tc.value, got, tc.want)
