@@ -60,6 +60,9 @@ rules:
 - apiGroups: [""] # to warn about a Service that bypasses the forwarder, and to leave none without a Pod
   resources: [services]
   verbs: [list]
+- apiGroups: [""] # to warn about a volume that a standby cannot mount
+  resources: [persistentvolumeclaims]
+  verbs: [get]
 - apiGroups: [""] # the paused locks of each namespace
   resources: [configmaps]
   verbs: [list, watch]

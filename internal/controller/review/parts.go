@@ -62,10 +62,15 @@ func (w Workload) Parts(claims []*corev1.PersistentVolumeClaim) (parts []Part) {
 	return slices.CompactFunc(parts, func(a, b Part) bool { return a.Name == b.Name })
 }
 
-// PartFindings reports the parts of a workload whose Pods stand by, even if only in a rollout.
-func (w Workload) PartFindings(claims []*corev1.PersistentVolumeClaim) (out []podplan.Finding) {
+// StandsBy reports whether a Pod of the workload waits without its app, even if only in a rollout.
+func (w Workload) StandsBy() bool {
 	second := w.replicas > 1 || w.Kind == "DaemonSet" || w.replicas == 1 && w.deployment != nil && w.unavailable() == 0
-	if !w.Exec || w.Mode == annotations.ModeCron || !second {
+	return w.Exec && w.Mode != annotations.ModeCron && second
+}
+
+// PartFindings reports the parts of a workload that stands by.
+func (w Workload) PartFindings(claims []*corev1.PersistentVolumeClaim) (out []podplan.Finding) {
+	if !w.StandsBy() {
 		return nil
 	}
 	for _, p := range w.Parts(claims) {

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 )
 
@@ -59,10 +60,10 @@ func TestApplyWarnsAboutAPartOnlyIfAPodCanStandBy(t *testing.T) {
 	} {
 		d := deployment(tc.replicas, nil, "mode", tc.mode)
 		d.Spec.Strategy.Type, d.Spec.Template.Spec.InitContainers = tc.strategy, []corev1.Container{{Name: "migrate"}}
-		r := check(t, d)
-		warns := strings.Contains(strings.Join(r.Hints, ""), "container/migrate: ")
-		if warns != tc.warns || r.Refusal != nil {
-			t.Errorf("%+v: hints %q, refusal %v", tc, r.Hints, r.Refusal)
+		w, _ := review.AsWorkload(d)
+		hints, refusal := strings.Join(podplan.Texts(w.PartFindings(nil)), "\n"), check(t, d).Refusal
+		if strings.Contains(hints, "container/migrate: ") != tc.warns || refusal != nil {
+			t.Errorf("%+v: hints %q, refusal %v", tc, hints, refusal)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 )
 
@@ -26,7 +27,7 @@ type Workloads struct {
 	Settings  injection.Settings
 	Quorums   Quorums
 	Conflicts Conflicts
-	// Live lists the Services beside a workload.
+	// Live reads the Services and claims beside a workload.
 	Live client.Reader
 	Log  logr.Logger
 
@@ -99,7 +100,11 @@ func (w *Workloads) review(ctx context.Context, kind, namespace string, raw []by
 	if err != nil { // accept the workload, because the webhook for Pods checks the quorum again
 		w.Log.Error(err, "quorum of a workload not checked", "namespace", namespace, "name", workload.Name)
 	}
-	return review.Check(workload, settings, w.services(ctx, workload)...), nil
+	result := review.Check(workload, settings, w.services(ctx, workload)...)
+	if result.Pod != nil {
+		result.Hints = append(result.Hints, podplan.Texts(workload.PartFindings(w.claims(ctx, workload)))...)
+	}
+	return result, nil
 }
 
 func newWorkload(kind string) client.Object {

@@ -1,0 +1,75 @@
+package webhook
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/podlease/podlease/internal/controller/review"
+)
+
+// Limits of the look-ups beside a workload. They only improve warnings, so they must cost little.
+const (
+	lookUpBudget = 2 * time.Second
+	mostServices = 500
+	mostClaims   = 8
+	mostLookUps  = 4 // at once
+)
+
+// lookUp calls read with a deadline, unless too many look-ups run.
+func (w *Workloads) lookUp(ctx context.Context, read func(context.Context)) {
+	defer w.lookUps.Add(-1)
+	if w.lookUps.Add(1) > mostLookUps {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookUpBudget)
+	defer cancel()
+	read(ctx)
+}
+
+// services returns the Services beside a workload that needs them, or nil if it cannot read them.
+// A cache would hold all Services of the cluster, and could lack those of the same apply.
+func (w *Workloads) services(ctx context.Context, workload review.Workload) (out []*corev1.Service) {
+	namespace := workload.Namespace
+	if !workload.NeedsServices() || namespace == "" {
+		return nil
+	}
+	var list corev1.ServiceList
+	w.lookUp(ctx, func(ctx context.Context) {
+		if err := w.Live.List(ctx, &list, client.InNamespace(namespace), client.Limit(mostServices)); err != nil {
+			w.Log.Error(err, "services of a workload not checked", "namespace", namespace)
+		}
+	})
+	for n := range list.Items {
+		out = append(out, &list.Items[n])
+	}
+	return out
+}
+
+// claims returns those claims of a workload with standbys that exist, and that it can read.
+func (w *Workloads) claims(ctx context.Context, workload review.Workload) (out []*corev1.PersistentVolumeClaim) {
+	var names []string
+	for _, v := range workload.Pod.Spec.Volumes {
+		if v.PersistentVolumeClaim != nil && len(names) < mostClaims {
+			names = append(names, v.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	if len(names) == 0 || !workload.StandsBy() || workload.Namespace == "" {
+		return nil
+	}
+	w.lookUp(ctx, func(ctx context.Context) {
+		for _, name := range names {
+			claim := &corev1.PersistentVolumeClaim{}
+			err := w.Live.Get(ctx, client.ObjectKey{Namespace: workload.Namespace, Name: name}, claim)
+			if err == nil {
+				out = append(out, claim)
+			} else if client.IgnoreNotFound(err) != nil {
+				w.Log.Error(err, "claims of a workload not checked", "namespace", workload.Namespace)
+				return
+			}
+		}
+	})
+	return out
+}
