@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -37,7 +38,8 @@ func adoptionOf(r result) (a adoption) {
 	return a
 }
 
-var patchCommand = regexp.MustCompile(`^kubectl -n (\S+) patch (\w+)/(\S+) --type=(\w+) -p '(.*)'$`)
+var patchCommand = regexp.MustCompile(
+	`^kubectl -n (\S+) patch (\w+)/(\S+) --type=(\w+)(?: --field-manager=(\w+))? -p '(.*)'$`)
 
 // apply sends the patches of the steps. This API server has no Pods to wait for.
 func (all steps) apply(ctx context.Context) {
@@ -50,7 +52,8 @@ func (all steps) apply(ctx context.Context) {
 			if m := patchCommand.FindStringSubmatch(command); m != nil {
 				kind := map[string]types.PatchType{"merge": types.MergePatchType, "json": types.JSONPatchType}[m[4]]
 				Expect(admin.RESTClient().Patch(kind).AbsPath(groups[m[2]], "namespaces", m[1], m[2]+"s", m[3]).
-					Param("fieldValidation", "Strict").Body([]byte(m[5])).Do(ctx).Error()).To(Succeed(), command)
+					Param("fieldValidation", "Strict").Param("fieldManager", cmp.Or(m[5], "kubectl-patch")).
+					Body([]byte(m[6])).Do(ctx).Error()).To(Succeed(), command)
 			}
 		}
 	}
@@ -108,18 +111,16 @@ var _ = Describe("podlease adopt", func() {
 		DeferCleanup(func(ctx SpecContext) error { return deployments.Delete(ctx, "relay", metav1.DeleteOptions{}) })
 		before := get(ctx, ns, "relay")
 		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/relay", "-o=json"))
-		Expect(plan.Steps).To(HaveExactElements(HaveField("Helm", HavePrefix("run this patch first")),
-			HaveField("Helm", ContainSubstring("helm template")), HaveField("Helm", HavePrefix("run this patch first"))))
+		Expect(plan.Steps).To(HaveExactElements(HaveField("Helm", ContainSubstring("--server-side=false")),
+			HaveField("Helm", ContainSubstring("helm template")), HaveField("Helm", BeEmpty())))
 
 		Expect(upgrade(1, "Recreate", "")).To(MatchError(ContainSubstring("rollingUpdate")), "values alone")
-		plan.Steps[:1].apply(ctx)
-		Expect(upgrade(1, "Recreate", "")).To(Succeed())
-		Expect(upgrade(1, "Recreate", mode)).To(Succeed())
-		plan.Steps[2:].apply(ctx)
-		Expect(upgrade(2, "RollingUpdate", mode)).To(Succeed())
+		Expect(upgrade(2, "RollingUpdate", mode)).To(Succeed()) // test/sidebyside takes each step with Helm itself
 
 		plan.WayBack.apply(ctx)
-		Expect(get(ctx, ns, "relay").Spec).To(Equal(before.Spec))
+		after := get(ctx, ns, "relay")
+		Expect(after.Spec).To(Equal(before.Spec))
+		Expect(after.ManagedFields).To(HaveEach(HaveField("Manager", "helm")), "another manager would block upgrades")
 		Expect(upgrade(1, "RollingUpdate", "")).To(Succeed(), "helm rollback")
 	}, SpecTimeout(timeout))
 
