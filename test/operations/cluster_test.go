@@ -1,0 +1,131 @@
+package operations_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/podlease/podlease/internal/testkit/release"
+
+	. "github.com/onsi/gomega"
+)
+
+const (
+	script = "../cluster/cluster"
+	system = "podlease-system"
+	// patience limits each command, together with its repeats.
+	patience = 8 * time.Minute
+)
+
+var machines = []string{"node1", "node2", "node3"}
+
+// cluster is the cluster of test/cluster/cluster, with the chart's defaults.
+type cluster struct {
+	api        kubernetes.Interface
+	chart, tag string
+	// capacity is the CPU of one machine, in millicores.
+	capacity int64
+	// helm is locked during an upgrade and during an outage of the API server. Helm cannot continue an
+	// upgrade that has lost the API server.
+	helm sync.Mutex
+}
+
+// command runs a program, and returns its output in the error.
+func command(ctx context.Context, stdin string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Stdin, cmd.WaitDelay = strings.NewReader(stdin), time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return string(out), err
+}
+
+// insist repeats a command until it succeeds, as a pipeline does while the API server is away.
+func insist(ctx context.Context, stdin string, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		if _, err := command(ctx, stdin, args...); err == nil || !sleep(ctx, 3*time.Second) {
+			return err
+		}
+	}
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func openCluster(t *testing.T) *cluster {
+	if os.Getenv("PODLEASE_OPERATIONS") == "" {
+		t.Skip("needs a cluster: run it with hack/operations")
+	}
+	g, ctx := NewWithT(t), t.Context()
+	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+	g.Expect(err).NotTo(HaveOccurred())
+	config.Timeout, config.QPS = 5*time.Second, 50
+	c := &cluster{api: kubernetes.NewForConfigOrDie(config), tag: "dev"}
+	node, err := c.api.CoreV1().Nodes().Get(ctx, machines[len(machines)-1], metav1.GetOptions{})
+	g.Expect(err).NotTo(HaveOccurred(), "the cluster needs three nodes")
+	c.capacity = node.Status.Allocatable.Cpu().MilliValue()
+	tree, err := release.WorkingTree(ctx)
+	if *releaseName != "" {
+		r, unknown := release.Named(*releaseName)
+		g.Expect(unknown).NotTo(HaveOccurred())
+		c.tag = "release-" + *releaseName
+		tree, err = r.Checkout(ctx)
+	}
+	g.Expect(err).NotTo(HaveOccurred())
+	if c.chart = tree.Path("charts/podlease"); !*reuse {
+		c.install(t, tree)
+	}
+	return c
+}
+
+func (c *cluster) install(t *testing.T, tree release.Tree) {
+	g, ctx, root := NewWithT(t), t.Context(), t.TempDir()
+	archives, err := tree.Images(ctx, c.tag)
+	g.Expect(err).NotTo(HaveOccurred())
+	steps := [][]string{
+		{"go", "build", "-o", filepath.Join(root, "app"), "./app"},
+		{script, "image", "localhost/operations-app:1", root},
+		{script, "redis-image"},
+		{"kubectl", "apply", "--filename=testdata/cluster.yaml"},
+		{"kubectl", "patch", "--namespace=kube-system", "deployment/coredns", "--patch-file=testdata/dns.yaml"},
+	}
+	for _, archive := range archives {
+		steps = append(steps, []string{script, "load", archive, archive})
+	}
+	for _, step := range steps {
+		g.Expect(command(ctx, "", step...)).Error().NotTo(HaveOccurred())
+	}
+	g.Expect(c.upgrade(ctx, "--install", "--create-namespace", "--wait", "--timeout=7m", "--set-string", fmt.Sprintf(
+		"image.tag=%s,sidecar.image.tag=%[1]s,tool.image.tag=%[1]s,quorumDefaults.deploy.image.tag=7-alpine", c.tag),
+	)).To(Succeed())
+}
+
+// upgrade runs helm upgrade, which always replaces the controller's Pods.
+func (c *cluster) upgrade(ctx context.Context, flags ...string) error {
+	c.helm.Lock()
+	defer c.helm.Unlock()
+	return insist(ctx, "", append([]string{"helm", "upgrade", "podlease", c.chart, "--namespace", system,
+		"--reset-then-reuse-values", "--set-string", fmt.Sprint("podAnnotations.at=", time.Now().Unix())}, flags...)...)
+}

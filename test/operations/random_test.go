@@ -1,0 +1,99 @@
+// Package operations_test does to a real cluster what operators and hardware do, and judges podlease by
+// what apps wrote and clients got. Run it with hack/operations.
+package operations_test
+
+import (
+	"flag"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+var (
+	releaseName = flag.String("release", "", "test this release instead of the working tree")
+	reuse       = flag.Bool("reuse", false, "test the podlease that an earlier run has installed")
+	firstSeed   = flag.Uint64("seed", 0, "the seed of the first round; each round takes the next one (default: the time)")
+	length      = flag.Duration("for", time.Hour, "begin new rounds for this long")
+)
+
+var deployments = []workload{worker, server, gated, asker}
+
+// TestRandom runs rounds of overlapping operations. After each round, everything must recover.
+func TestRandom(t *testing.T) {
+	r := openCluster(t).start(t, append(slices.Clone(deployments), cron, control)...)
+	seed := *firstSeed
+	if seed == 0 {
+		seed = uint64(time.Now().Unix())
+	}
+	for began := time.Now(); time.Since(began) < *length && !t.Failed(); seed++ {
+		t.Log("the round of -seed", seed)
+		var round sync.WaitGroup
+		for _, op := range r.draw(rand.New(rand.NewPCG(seed, 0))) {
+			round.Go(op)
+		}
+		round.Wait()
+		t.Log("recovered after", r.recover())
+		r.judge()
+	}
+	for _, w := range r.workloads {
+		t.Logf("%s, while it could: no work for %v, no answer for %v; %d of its requests failed, %d were answered", w.Name,
+			longestGap(r.seen.work(w), r.seen.windows(need{w.Name, work})...),
+			longestGap(r.seen.answers(w), r.seen.windows(need{w.Name, serve})...),
+			len(r.seen.failures(w)), len(r.seen.answers(w)))
+	}
+	t.Log("runs with a Complete Job:", len(r.seen.completeRuns()))
+}
+
+// draw returns the operations of a round: four to seven different ones, which begin within 40 s.
+func (r *run) draw(random *rand.Rand) (ops []func()) {
+	seconds := func(from, to int) time.Duration { return time.Duration(from+random.IntN(to-from+1)) * time.Second }
+	pick := func(from ...workload) workload { return from[random.IntN(len(from))] }
+	lasting := func(d time.Duration, begin func() (end func())) func() {
+		return func() {
+			defer begin()()
+			sleep(r.t.Context(), d)
+		}
+	}
+	// A machine has one fault at a time, and one cordon.
+	victims, cordoned := random.Perm(len(machines)), random.Perm(len(machines))
+	breaks := func(i int, f fault, d time.Duration) func() {
+		return lasting(d, func() func() { return r.breakMachine(machines[victims[i]], f) })
+	}
+	first, second, scaled := pick(deployments...), pick(deployments...), pick(worker, server, asker)
+	evicted, replicas := pick(worker, server, gated, asker, cron), 1+random.IntN(3)
+	own, drainFor, restartRedis := random.IntN(5), seconds(20, 90), random.IntN(3) == 0
+	kinds := []func(){
+		func() { r.rollOut(first) },
+		func() { r.rollOut(second) },
+		func() { r.scale(scaled, replicas) },
+		func() {
+			if pod, ok := r.writer(evicted); ok {
+				r.evict(pod)
+			}
+		},
+		func() {
+			if pods := r.view.Load().named(system, ""); len(pods) > 0 {
+				r.evict(pods[own%len(pods)])
+			}
+		},
+		func() { _ = r.drain(machines[cordoned[0]], drainFor) },
+		lasting(seconds(5, 60), func() func() { return r.cordon(machines[cordoned[1]]) }),
+		breaks(0, partition, seconds(3, 100)),
+		breaks(1, powerOff, seconds(5, 100)),
+		breaks(2, noKubelet, seconds(10, 160)),
+		lasting(seconds(10, 60), r.fill),
+		lasting(seconds(5, 80), r.stopAPIServer),
+		func() { r.upgradeChart(restartRedis) },
+	}
+	for _, i := range random.Perm(len(kinds))[:4+random.IntN(4)] {
+		delay := seconds(0, 40)
+		ops = append(ops, func() {
+			if sleep(r.t.Context(), delay) {
+				kinds[i]()
+			}
+		})
+	}
+	return ops
+}

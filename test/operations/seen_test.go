@@ -1,0 +1,148 @@
+package operations_test
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/netns"
+)
+
+// seen collects what the apps wrote and the clients got. Its maps are by the name of a workload.
+type seen struct {
+	mu       sync.Mutex
+	journal  *bufio.Reader
+	partial  string // the beginning of the journal's last line
+	notes    map[string][]note
+	answered map[string][]time.Duration // when a client got an answer
+	failed   map[string][]time.Duration // when a client sent a request that failed
+	complete []string                   // the runs of Complete Jobs
+	allowed  map[need][]span
+	looked   time.Duration // the time of the last view
+}
+
+func newSeen(journal io.Reader) *seen {
+	return &seen{
+		journal: bufio.NewReader(journal), notes: map[string][]note{}, allowed: map[need][]span{},
+		answered: map[string][]time.Duration{}, failed: map[string][]time.Duration{},
+	}
+}
+
+// notesOf returns the notes of a workload by time.
+func (s *seen) notesOf(w workload) []note {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for {
+		line, err := s.journal.ReadString('\n')
+		if s.partial += line; err != nil {
+			break
+		}
+		var n note
+		if _, err := fmt.Sscan(s.partial, &n.at, &n.workload, &n.writer, &n.finished); err != nil {
+			panic(fmt.Errorf("line %q of the journal: %w", s.partial, err))
+		}
+		s.notes[n.workload], s.partial = append(s.notes[n.workload], n), ""
+	}
+	slices.SortStableFunc(s.notes[w.Name], func(a, b note) int { return cmp.Compare(a.at, b.at) })
+	return slices.Clone(s.notes[w.Name])
+}
+
+func (s *seen) work(w workload) (times []time.Duration) {
+	for _, n := range s.notesOf(w) {
+		times = append(times, n.at)
+	}
+	return times
+}
+
+func (s *seen) answers(w workload) []time.Duration  { return s.sorted(s.answered, w) }
+func (s *seen) failures(w workload) []time.Duration { return s.sorted(s.failed, w) }
+
+func (s *seen) sorted(times map[string][]time.Duration, w workload) []time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(slices.Values(times[w.Name]))
+}
+
+func (s *seen) completeRuns() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.complete)
+}
+
+// windows returns the times during which a workload had all that it needs.
+func (s *seen) windows(n need) []span {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.allowed[n])
+}
+
+// add records the needs that are met now, and the Jobs that are Complete.
+func (s *seen) add(met []need, completeJobs []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := boottime.Now()
+	for _, n := range met {
+		if spans := s.allowed[n]; len(spans) == 0 || spans[len(spans)-1].until != s.looked {
+			s.allowed[n] = append(spans, span{from: now})
+		}
+		s.allowed[n][len(s.allowed[n])-1].until = now
+	}
+	s.looked = now
+	for _, job := range completeJobs {
+		if run := job[strings.LastIndex(job, "-")+1:]; !slices.Contains(s.complete, run) {
+			s.complete = append(s.complete, run)
+		}
+	}
+}
+
+// request calls a Service from a machine, on a new connection.
+func (s *seen) request(ctx context.Context, w workload, machine, address string) {
+	sent := boottime.Now()
+	err := get(ctx, machine, address)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		s.answered[w.Name] = append(s.answered[w.Name], boottime.Now())
+	} else {
+		s.failed[w.Name] = append(s.failed[w.Name], sent)
+	}
+}
+
+// requestTime is how long a client waits for its answer.
+const requestTime = 3 * time.Second
+
+func get(ctx context.Context, machine, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address, nil)
+	if err != nil {
+		return err
+	}
+	dial := netns.Dialer(netns.OfNode(machine), address)
+	transport := http.Transport{
+		DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return dial(ctx) },
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+// clock formats a time of boottime.Now like the times in logs.
+func clock(at time.Duration) string {
+	return time.Now().Add(at - boottime.Now()).UTC().Format("15:04:05.0")
+}
+
+func (s span) String() string {
+	return fmt.Sprintf("%.1f s from %s", s.length().Seconds(), clock(s.from))
+}

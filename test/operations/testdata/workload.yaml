@@ -1,0 +1,60 @@
+# A template for the type workload, after docs/recipes.md.
+{{- define "pod" }}
+      {
+        metadata: {labels: {app: {{ .Name }}}, annotations: { {{ .Annotations }} }},
+        spec: {
+          priorityClassName: "{{ if .Important }}important{{ end }}",
+          restartPolicy: {{ if .Cron }}Never{{ else }}Always{{ end }},
+          # The default is 300 s. With less, an eviction falls into more of the faults.
+          tolerations: [
+            {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 45},
+            {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 45}],
+          topologySpreadConstraints: [{
+            maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway,
+            labelSelector: {matchLabels: {app: {{ .Name }}}}, matchLabelKeys: [pod-template-hash]}],
+          volumes: [{name: journal, hostPath: {path: {{ .Journal }}}}],
+          containers: [{
+            name: app, image: "localhost/operations-app:1", command: [/app, {{ .Command }}],
+            env: [
+              {name: WORKLOAD, value: {{ .Name }}},
+              {name: JOB, valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}}],
+            ports: [{name: http, containerPort: 8080}],
+            {{- if not .Cron }}
+            readinessProbe: {httpGet: {port: http}, periodSeconds: 2, initialDelaySeconds: {{ .StartSeconds }}},
+            {{- end }}
+            volumeMounts: [{name: journal, mountPath: /journal}]}]}
+      }
+{{- end }}
+{{- range .CronJobs }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: {{ . }}}
+spec:
+  schedule: "* * * * *"
+  concurrencyPolicy: Forbid
+  startingDeadlineSeconds: 3600
+  jobTemplate:
+    spec:
+     template: {{ template "pod" $ }}
+{{- else }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: {{ .Name }}}
+spec:
+  replicas: 2
+  {{- if .Gated }}
+  minReadySeconds: 10
+  strategy: {rollingUpdate: {maxUnavailable: 1}}
+  {{- end }}
+  selector: {matchLabels: {app: {{ .Name }}}}
+  template: {{ template "pod" . }}
+{{- end }}
+{{- if .Selector }}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: {{ .Name }}}
+spec: {selector: { {{ .Selector }} }, ports: [{port: 80, targetPort: http}]}
+{{- end }}

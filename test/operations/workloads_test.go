@@ -1,0 +1,53 @@
+package operations_test
+
+import (
+	"strings"
+	"text/template"
+)
+
+// workload is a Deployment, or two CronJobs with one lock. testdata/workload.yaml is its manifest.
+type workload struct {
+	Name, Command string
+	// Annotations is empty for the control, which runs without podlease.
+	Annotations string
+	// Selector is that of its Service. It is empty for a workload without one.
+	Selector string
+	// Important Pods outrank the batch that fills the cluster.
+	Important    bool
+	Gated, Cron  bool
+	StartSeconds int
+	Journal      string
+}
+
+var (
+	worker = workload{Name: "worker", Command: "work", Annotations: "podlease.io/mode: worker", Important: true,
+		Selector: "app: worker, podlease.io/role: active"}
+	server = workload{Name: "server", Command: "work", Annotations: "podlease.io/mode: server", Important: true,
+		Selector: "app: server"}
+	gated = workload{Name: "gated", Command: "work", Gated: true, Selector: "app: gated",
+		Annotations: "podlease.io/mode: worker, podlease.io/readiness: active"}
+	asker   = workload{Name: "asker", Command: "ask", Annotations: "podlease.io/mode: ask"}
+	cron    = workload{Name: "cron", Command: "job", Annotations: "podlease.io/mode: cron, podlease.io/lock: NAMESPACE/cron", Cron: true}
+	control = workload{Name: "control", Command: "work", Selector: "app: control"}
+)
+
+func (w workload) singleton() bool { return w.Annotations != "" }
+
+// CronJobs returns their names.
+func (w workload) CronJobs() []string {
+	if !w.Cron {
+		return nil
+	}
+	return []string{w.Name + "-east", w.Name + "-west"}
+}
+
+func (w workload) manifest(namespace, journal string) (string, error) {
+	w.Journal, w.Annotations = journal, strings.ReplaceAll(w.Annotations, "NAMESPACE", namespace)
+	t, err := template.ParseFiles("testdata/workload.yaml")
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	err = t.Execute(&text, w)
+	return text.String(), err
+}
