@@ -81,7 +81,7 @@ func openCluster(t *testing.T) *cluster {
 	g, ctx := NewWithT(t), t.Context()
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	g.Expect(err).NotTo(HaveOccurred())
-	config.Timeout, config.QPS = 5*time.Second, 50
+	config.Timeout, config.QPS = 5*time.Second, -1
 	c := &cluster{api: kubernetes.NewForConfigOrDie(config), tag: "dev"}
 	node, err := c.api.CoreV1().Nodes().Get(ctx, machines[len(machines)-1], metav1.GetOptions{})
 	g.Expect(err).NotTo(HaveOccurred(), "the cluster needs three nodes")
