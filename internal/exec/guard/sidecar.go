@@ -87,7 +87,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	changes := make(chan Reply)
 	helpers.Go(func() { s.stream(ctx, changes) })
 	var change *Reply
-	var podEnds bool
+	var last Reply // without an error
 	for beatAt := s.Clock(); ctx.Err() == nil; {
 		if now := s.Clock(); now >= beatAt {
 			beatAt = now + heartbeatInterval
@@ -95,11 +95,12 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 		}
 		a := s.ask(ctx)
 		if a.Err != nil && change != nil && !change.Active {
-			change.Start, change.PodEnds = a.Start, podEnds // an event has no headers
-			a = *change                                     // without a reply, the end of a term in the stream still counts
+			// Without a reply, the end of a term in the stream still counts. An event has no headers.
+			change.Start, change.PodEnds, change.GracePeriod = a.Start, last.PodEnds, last.GracePeriod
+			a = *change
 		}
 		if report(a); a.Err == nil {
-			podEnds = a.PodEnds
+			last = a
 		}
 		change = s.waitForNext(ctx, changes, a)
 	}

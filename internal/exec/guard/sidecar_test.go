@@ -169,7 +169,11 @@ func TestFollowReportsValidRepliesAndErrors(t *testing.T) {
 
 func TestStandbyEventEndsTheTermIfTheSidecarDoesNotReply(t *testing.T) {
 	f, _, updates := startFollowing(t)
-	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active })
+	f.set(func(w http.ResponseWriter) {
+		w.Header().Set("Podlease-Grace-Period", "1m")
+		replies(http.StatusOK, activeDocument)(w)
+	})
+	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && a.GracePeriod > 0 })
 	f.set(func(http.ResponseWriter) { <-f.done }) // no reply
 	f.events <- activeDocument                    // must not extend the term, because the event may be old
 	if a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Err != nil || !a.Active }); a.Err == nil {
@@ -177,8 +181,8 @@ func TestStandbyEventEndsTheTermIfTheSidecarDoesNotReply(t *testing.T) {
 	}
 	go func() { f.events <- standbyDocument }()
 	a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Err == nil && !a.Active })
-	if a.Reason != "stepping down" {
-		t.Errorf("%+v, want the event's reason \"stepping down\"", a)
+	if a.Reason != "stepping down" || a.GracePeriod != time.Minute {
+		t.Errorf("%+v, want the event's reason \"stepping down\", and the grace period of the last reply", a)
 	}
 }
 
