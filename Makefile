@@ -25,6 +25,7 @@ SIMFOR ?= 1h
 SIMFIRST ?= $(shell date +%s)
 FAULTSFOR ?= 20m
 FAULTSSEED ?= $(shell date +%s)
+OPERATIONSFOR ?= 1h
 PODS ?= 50000
 INJECTED ?= 5000
 # The fault specs mostly wait, so two cores can run three at once.
@@ -192,6 +193,14 @@ e2e-full: image sample-image ## Run all end-to-end tests, and write the results 
 .PHONY: side-by-side
 side-by-side: ## Run apps with and without podlease, and compare them (ROWS=REGEXP selects; ROWFLAGS=-update publishes)
 	hack/side-by-side '$(value ROWS)' $(ROWFLAGS)
+
+.PHONY: operations
+operations: ## Test workloads under drains, preemption, partitions and stopped kubelets, on a new cluster
+	hack/operations stories
+
+.PHONY: operations-long
+operations-long: ## The same with random operations from new seeds, for OPERATIONSFOR (1h)
+	hack/operations random -for $(OPERATIONSFOR)
 
 .PHONY: test-gitops
 test-gitops: image ## Test the chart under Argo CD and enforced NetworkPolicies, on a new cluster (needs micromamba)
