@@ -2,6 +2,8 @@ package forward_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net"
@@ -47,6 +49,9 @@ func abruptApp(address string) error {
 	if err != nil {
 		return err
 	}
+	if slices.Contains(os.Args, gracefulArgument) {
+		return finishCall(ln)
+	}
 	for {
 		conn, err := ln.Accept()
 		if err != nil {
@@ -54,6 +59,24 @@ func abruptApp(address string) error {
 		}
 		time.AfterFunc(50*time.Millisecond, func() { echo(conn.(*net.TCPConn)) })
 	}
+}
+
+// gracefulArgument makes the app run finishCall.
+const gracefulArgument = "graceful"
+
+// finishCall serves one call like a gRPC server: it announces its end at SIGTERM, and answers later.
+func finishCall(ln net.Listener) error {
+	stop, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	conn, err := ln.Accept()
+	if err != nil {
+		return err
+	}
+	_, _ = io.WriteString(conn, "hello")
+	<-stop.Done()
+	_, _ = io.WriteString(conn, "goaway")
+	time.Sleep(3 * time.Second)
+	_, _ = io.WriteString(conn, "answer")
+	return errors.Join(conn.Close(), net.ErrClosed)
 }
 
 // startCommand runs abruptApp under podlease exec.
@@ -132,6 +155,45 @@ var _ = Describe("A command under podlease exec", func() {
 		Expect(visit(next)).To(Equal(firstIP))
 		expectRest(send(open, "ping"), "ping")
 	})
+})
+
+var _ = Describe("A command that has its stop signal", func() {
+	It("finishes a call whose connection looks idle", func() {
+		workload.SidecarArgs = append(workload.SidecarArgs, "--stop-budget=1s", "--grace-period=30s")
+		old, next := pair()
+		startUnderExec(old, exec.Command(os.Args[0], gracefulArgument))
+		call := expectText(connect(next), "hello")
+		old.Post("/v1/step-down?for=1h")
+		Expect(io.ReadAll(call)).To(BeEquivalentTo("goawayanswer"))
+		Eventually(old.Metric, "10s").WithArguments("podlease_forward_connections").Should(BeZero())
+	})
+})
+
+var _ = Describe("A command whose probe has an initial delay", func() {
+	var first, second *forwardtest.Pod
+
+	start := func(delay int, wait string) {
+		workload.ForwarderArgs = []string{"--max-wait=" + wait}
+		workload.SidecarArgs = append(workload.SidecarArgs, "--require-command",
+			fmt.Sprintf(`--app-probe={"url":"tcp://127.0.0.1:%d","initialDelaySeconds":%d}`, workload.Port.App, delay))
+		first, second = workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
+	}
+
+	It("gets its clients after that delay", func() {
+		start(3, "30s")
+		began := time.Now()
+		startCommand(first)
+		Expect(visit(second)).To(Equal(firstIP))
+		Expect(time.Since(began)).To(BeNumerically(">=", 3*time.Second))
+	})
+
+	DescribeTable("gets a client earlier whose wait would end", func(pod **forwardtest.Pod) {
+		start(8, "10s")
+		waiting := connect(*pod)
+		time.Sleep(3 * time.Second)
+		startCommand(first)
+		expectRest(waiting, firstIP)
+	}, Entry("in its own Pod", &first), Entry("in a standby", &second))
 })
 
 var _ = Describe("A command that listens before it is ready", func() {

@@ -12,6 +12,7 @@ const (
 	runningFile  = "internal/exec/guard/running.go"
 	stoppingFile = "internal/exec/stopping/stopping.go"
 	forwardsFile = "internal/sidecar/forwarding/permits.go"
+	portsFile    = "internal/sidecar/forwarding/appports.go"
 	routingFile  = "internal/forwarder/routing/machine.go"
 )
 
@@ -101,6 +102,9 @@ func mutants() []mutant {
 		{"a permit for the forwarder is sent after the release", overlap, in(forwarded, mixed),
 			edit(forwardsFile,
 				`return s.term() == u.Term && s.Active() == u.active`, `return true`)},
+		{"a command does not wait for its ports", "has the app's ports", in(server, mixed),
+			edit(portsFile,
+				`a.term == term && a.left`, `true`)},
 		{"a silent forwarder keeps the lease", outage, in(forwarded, mixed),
 			edit(forwardsFile,
 				`case active && now < p.heard+permits.Patience(p.ttl):`, `case active:`)},

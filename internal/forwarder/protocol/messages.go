@@ -33,6 +33,11 @@ type Permit struct {
 	Stage  Stage
 	// FinishBy is the end of the grace period in the stage Finishing.
 	FinishBy time.Duration
+	// AppCloses says, in that stage, that a command still runs. It closes its idle connections itself.
+	AppCloses bool
+	// WarmAt is the end of the probe's initial delay. In the stage Serving, new connections wait for it
+	// if they can (rule 23).
+	WarmAt time.Duration
 }
 
 // Stage says how far the app has come in a term. New connections wait unless it is Serving.

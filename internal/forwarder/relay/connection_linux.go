@@ -33,6 +33,8 @@ type connection struct {
 	server   *stream       // nil before dialing
 	route    routing.Route // of server
 	greeted  bool          // server got the hello
+	hurries  bool          // the hello of this dial is Greeting.Hurry
+	plain    bool          // that of the last one was, and has failed
 	asked    bool          // the client has spoken last
 
 	phase          phase

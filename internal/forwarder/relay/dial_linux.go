@@ -50,6 +50,7 @@ func (r *Relay) dispatch(p *port) {
 
 func (r *Relay) dial(c *connection) error {
 	c.route = r.decision.Route
+	c.hurries = r.mustHurry(c)
 	r.enter(c, dialing)
 	number := c.port.Peer
 	if c.route.Target == routing.App {
@@ -70,6 +71,11 @@ func (r *Relay) dial(c *connection) error {
 	return nil
 }
 
+// mustHurry alternates after a failure, because the peer may be too old for Greeting.Hurry.
+func (r *Relay) mustHurry(c *connection) bool {
+	return !c.plain && r.now >= c.arrived+r.machine.Patience()
+}
+
 // expireDial applies the time limits of a dial.
 func (r *Relay) expireDial(c *connection) {
 	switch p := c.port; {
@@ -81,6 +87,11 @@ func (r *Relay) expireDial(c *connection) {
 		}
 	case r.now >= c.arrived+r.cfg.MaxWait, r.now >= c.since+dialTimeout && !c.greeted:
 		r.dialFailed(c, errSilent)
+	case c.greeted && !c.hurries && r.mustHurry(c): // the peer does not know how long the client has waited
+		r.closeServer(c)
+		if err := r.dial(c); err != nil {
+			r.dialFailed(c, err)
+		}
 	case r.now >= c.since+dialTimeout: // it keeps its place in the peer's queue, but the peer may be frozen
 		p.failure = errSilent
 	}
@@ -102,8 +113,11 @@ func (r *Relay) continueDial(c *connection) {
 
 func (r *Relay) greet(c *connection) {
 	if !c.greeted {
-		c.greeted = true
-		c.server.write([]byte(c.port.greeting.Hello)) // after an error, the peer may still have answered Full
+		hello := c.port.greeting.Hello
+		if c.greeted = true; c.hurries {
+			hello = c.port.greeting.Hurry()
+		}
+		c.server.write([]byte(hello)) // after an error, the peer may still have answered Full
 	}
 	switch line, done := c.server.readLine(r.buffers.bytes); {
 	case !done:
@@ -118,7 +132,7 @@ func (r *Relay) greet(c *connection) {
 }
 
 func (r *Relay) dialFailed(c *connection, err error) {
-	c.port.failure, c.port.retryAt = err, r.now+tick
+	c.port.failure, c.port.retryAt, c.plain = err, r.now+tick, c.hurries
 	r.requeue(c)
 }
 

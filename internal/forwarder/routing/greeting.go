@@ -3,6 +3,7 @@ package routing
 import (
 	"crypto/sha256"
 	"fmt"
+	"strings"
 )
 
 // Forwarders of different versions talk to each other during a rollout, so these lines must not
@@ -26,3 +27,6 @@ func NewGreeting(term, port string) Greeting {
 		Ready: fmt.Sprintf("podlease/1 ready %x\n", sum[:16]),
 	}
 }
+
+// Hurry replaces Hello if the client has used up its patience. An older forwarder rejects it.
+func (g Greeting) Hurry() string { return strings.Replace(g.Hello, "hello", "hurry", 1) }

@@ -69,6 +69,7 @@ type Machine struct {
 	permit             protocol.Permit // the last one
 	withdrawn, standby bool            // the last order had no permit; its Standby
 	began, activeUntil time.Duration   // the term
+	hurried            bool            // a new connection cannot wait for the permit's WarmAt
 	overdueAt          time.Duration   // a new connection has waited long enough for the open ones
 
 	holder     protocol.Holder
@@ -93,7 +94,7 @@ func (m *Machine) Apply(now time.Duration, order protocol.Order) {
 		return
 	}
 	if p.Term != m.permit.Term {
-		m.began, m.overdueAt = now, Never
+		m.began, m.overdueAt, m.hurried = now, Never, false
 	}
 	if p.Stage == protocol.Finishing {
 		m.activeUntil = min(m.activeUntil, now)
@@ -117,6 +118,17 @@ func (m *Machine) Waits(now time.Duration) {
 	}
 }
 
+// Patience returns how long a new connection waits for an app that may accept it already.
+func (m *Machine) Patience() time.Duration { return m.maxWait / 10 * 9 }
+
+// Hurry records that a new connection has used up its patience, here or in a standby.
+func (m *Machine) Hurry() { m.hurried = true }
+
+// warms reports whether new connections wait for the probe's initial delay.
+func (m *Machine) warms() bool {
+	return m.permit.Stage == protocol.Serving && !m.hurried && m.permit.WarmAt <= m.began+m.Patience()
+}
+
 // Decide returns the decision at this time.
 func (m *Machine) Decide(now time.Duration) Decision {
 	d := Decision{KillAt: Never, Until: Never}
@@ -135,7 +147,7 @@ func (m *Machine) Decide(now time.Duration) Decision {
 	}
 	if before(s.Reset) {
 		d.OpenTerm, d.KillAt = m.permit.Term, s.KillForwarder
-		if !before(usual) {
+		if !before(usual) && !m.permit.AppCloses {
 			d.IdleLimit = m.permit.Budget / 2
 		}
 	}
@@ -145,7 +157,7 @@ func (m *Machine) Decide(now time.Duration) Decision {
 			d.Route = Route{Peer, m.holder.IP, m.holder.Term}
 		}
 	// An app may become ready only through a request, so the wait for its probe has a limit.
-	case stage == protocol.Starting && before(m.began+m.maxWait/10*9):
+	case stage == protocol.Starting && before(m.began+m.Patience()), m.warms() && before(m.permit.WarmAt):
 		d.Route = Route{StartingApp, m.podIP, m.permit.Term}
 	case stage == protocol.Starting, stage == protocol.Serving:
 		d.Route = Route{App, m.podIP, m.permit.Term}

@@ -33,6 +33,13 @@ func staged(stage protocol.Stage, deadline, finishBy time.Duration) *protocol.Or
 
 func TestDecisions(t *testing.T) {
 	waits := &protocol.Order{Number: 1} // stands for a new connection
+	hurry, closes := &protocol.Order{Number: 2}, staged(protocol.Finishing, 20*s, 32*s)
+	closes.Permit.AppCloses = true
+	warm := func(at time.Duration) *protocol.Order {
+		order := permit(90 * s)
+		order.Permit.WarmAt = at
+		return order
+	}
 	finish := func(deadline time.Duration) *protocol.Order { return staged(protocol.Finishing, deadline, 32*s) }
 	for name, steps := range map[string][]struct {
 		at    time.Duration
@@ -91,6 +98,20 @@ func TestDecisions(t *testing.T) {
 			{2 * s, staged(protocol.Starting, 40*s, 0), Decision{starting, "term", 0, 39 * s, 28 * s}},
 			{28 * s, nil, Decision{app, "term", 0, 39 * s, 36 * s}},
 		},
+		"a command closes its idle connections, until a new one has waited for 10 s": {
+			{2 * s, closes, Decision{stopping, "term", 0, 19 * s, 4 * s}},
+			{5 * s, waits, Decision{stopping, "term", 0, 19 * s, 15 * s}},
+			{15 * s, nil, Decision{stopping, "", 0, Never, 16 * s}},
+		},
+		"new connections wait for the initial delay": {
+			{2 * s, warm(21 * s), Decision{starting, "term", 0, 89 * s, 21 * s}},
+			{21 * s, nil, Decision{app, "term", 0, 89 * s, 86 * s}},
+		},
+		"but not if one of them has waited for too long": {
+			{2 * s, warm(21 * s), Decision{starting, "term", 0, 89 * s, 21 * s}},
+			{9 * s, hurry, Decision{app, "term", 0, 89 * s, 86 * s}},
+		},
+		"or if the delay outlasts their wait": {{2 * s, warm(61 * s), Decision{app, "term", 0, 89 * s, 86 * s}}},
 		"orders that waited during a freeze permit nothing": {
 			{30 * s, permit(22 * s), closed},
 			{30 * s, finish(22 * s), closed},
@@ -102,6 +123,8 @@ func TestDecisions(t *testing.T) {
 		for _, step := range steps {
 			switch step.order {
 			case nil:
+			case hurry:
+				m.Hurry()
 			case waits:
 				m.Waits(step.at)
 			default:
@@ -144,7 +167,8 @@ func TestAForwarderOnLoopbackStaysThere(t *testing.T) {
 func TestTheGreetingIsTheSameInAllVersions(t *testing.T) {
 	const hash = "06f42a368c9a90e633a3cd35b5cd60bc" // printf 'http term' | sha256sum
 	want := Greeting{"podlease/1 hello " + hash + "\n", "podlease/1 ready " + hash + "\n"}
-	if got := NewGreeting("term", "http"); got != want || len(got.Hello) != GreetingSize || len(Full) != GreetingSize {
+	if got := NewGreeting("term", "http"); got != want || got.Hurry() != "podlease/1 hurry "+hash+"\n" ||
+		len(got.Hello) != GreetingSize || len(Full) != GreetingSize {
 		t.Errorf("got %q and %q, want %q, and %d bytes in each line", got, Full, want, GreetingSize)
 	}
 }

@@ -72,8 +72,10 @@ func New(cfg Config) *Forwarder {
 	}
 }
 
-// Ready lets new connections reach the app for the rest of this term.
-func (f *Forwarder) Ready(term string) { f.change(func() { f.permits.Ready(term) }) }
+// Ready lets new connections reach the app for the rest of this term, if possible after the delay.
+func (f *Forwarder) Ready(term string, delay time.Duration) {
+	f.change(func() { f.permits.Ready(term, boottime.Now()+delay) })
+}
 
 // Passing implements election.Forwarder.
 func (f *Forwarder) Passing() bool {

@@ -12,6 +12,8 @@ const (
 	// minBudget is the least time that the forwarder gets for stopping. With a shorter stop budget, it
 	// begins to stop while the candidate is still active.
 	minBudget = 100 * time.Millisecond
+	// commandInterval is how often the sidecar checks whether a command that stops still runs.
+	commandInterval = 20 * time.Millisecond
 )
 
 // Permits decides what the forwarder may do, and knows what it may still be doing (rule 22 of
@@ -31,8 +33,9 @@ type Permits struct {
 	earlierUntil time.Duration // the same for earlier connections, on which no confirmation can arrive
 	confirmed    bool          // the connected forwarder has confirmed its stop
 
-	readyTerm string // the last term in which the app has been ready
-	heldTerm  string // the term in which new connections wait, or empty
+	readyTerm string        // the last term in which the app has been ready
+	warmAt    time.Duration // in that term; see protocol.Permit
+	heldTerm  string        // the term in which new connections wait, or empty
 	heldUntil time.Duration
 
 	ports appPorts
@@ -94,7 +97,11 @@ func (p *Permits) Update(now time.Duration, f Facts) Update {
 		p.order(now, s, holder)
 		p.orderAt = now + p.interval
 	}
-	return Update{Term: s.term(), Order: p.sent, Due: due, Next: p.orderAt, active: s.Active()}
+	u := Update{Term: s.term(), Order: p.sent, Due: due, Next: p.orderAt, active: s.Active()}
+	if s.appCloses {
+		u.Next = min(u.Next, now+commandInterval)
+	}
+	return u
 }
 
 // Stands reports whether the order of an update may be sent. The candidate may have released the
@@ -112,6 +119,7 @@ func (p *Permits) state(f Facts) state {
 	s := state{
 		Leadership: f.Leadership, toldToStop: f.Term == p.commandTerm || f.Draining || f.Retired && p.stepsDown,
 		awaitsPorts: f.Active() && !p.PortsFree(f.Term),
+		appCloses:   !f.Active() && f.Finishing && f.Term != "" && f.HasCommand,
 	}
 	s.standby = !f.Active() && !f.HasCommand && s.term() == ""
 	return s
@@ -120,8 +128,8 @@ func (p *Permits) state(f Facts) state {
 // PortsFree reports whether the command of this term can listen at its ports (rule 27).
 func (p *Permits) PortsFree(term string) bool { return p.ports.free(term) }
 
-// Ready lets new connections reach the app for the rest of this term.
-func (p *Permits) Ready(term string) { p.readyTerm = term }
+// Ready lets new connections reach the app for the rest of this term. They prefer to wait until warmAt.
+func (p *Permits) Ready(term string, warmAt time.Duration) { p.readyTerm, p.warmAt = term, warmAt }
 
 // Hold makes the new connections of a term wait, also after a drain and a resume (rule 25).
 func (p *Permits) Hold(now time.Duration, term string) {
@@ -140,6 +148,7 @@ type state struct {
 	// not wait for a deadline if the forwarder is frozen.
 	awaitsPorts bool
 	standby     bool // see protocol.Order
+	appCloses   bool // see protocol.Permit
 }
 
 // term returns the term that has a permit, or an empty string.
@@ -178,7 +187,8 @@ func (p *Permits) stage(s state) protocol.Stage {
 func (p *Permits) changed(now time.Duration, s state) bool {
 	p.endHold(now, s)
 	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s) ||
-		p.sent.Standby != s.standby || s.awaitsPorts && p.ports.term != s.Term
+		p.sent.Permit.AppCloses != s.appCloses || p.sent.Standby != s.standby ||
+		s.awaitsPorts && p.ports.term != s.Term
 }
 
 // Connect records that a forwarder has connected. It gets an order at once.
@@ -209,6 +219,9 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	}
 	permit := protocol.Permit{
 		Term: term, Stage: p.stage(s), Deadline: now + s.ValidFor + p.stopBudget, Budget: max(p.stopBudget, minBudget),
+	}
+	if permit.AppCloses = s.appCloses; term == p.readyTerm {
+		permit.WarmAt = p.warmAt
 	}
 	finishing := permit.Stage == protocol.Finishing
 	if finishing {

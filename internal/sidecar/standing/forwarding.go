@@ -1,12 +1,15 @@
 package standing
 
+import "time"
+
 // Forwarding has the settings of a Pod with a forwarder. Such a Pod still has clients when it is
 // deleted, so it must know whether another Pod can serve them.
 type Forwarding struct {
 	// StepsDown ends the term of a retired holder. WhenReady delays that until a standby is ready.
 	StepsDown, WhenReady bool
-	// OnReady gets each term in which the app has become ready. It must not block.
-	OnReady func(term string)
+	// OnReady gets each term in which the app has passed its probe, and what is left of the probe's
+	// initial delay. It must not block.
+	OnReady func(term string, delay time.Duration)
 }
 
 // advise lets each standby offer, also one without a probe, and lets a Pod that leaves ask for offers.
@@ -37,6 +40,10 @@ func (d *Driver) reportReady(f facts, whyUnready string) {
 	}
 	if ready {
 		d.servingTerm = f.term
-		d.cfg.Forwarding.OnReady(f.term)
+		var delay time.Duration
+		if d.cfg.Probe != nil {
+			delay = max(d.cfg.Probe.InitialDelay()-time.Since(d.appStart), 0)
+		}
+		d.cfg.Forwarding.OnReady(f.term, delay)
 	}
 }
