@@ -63,7 +63,11 @@ func TestAdoptProposesTheAnnotationsOfEachRecipe(t *testing.T) {
 			plain = operatorChart(t)
 		}
 		file := writeFile(t, "plain.yaml", recipeImage.ReplaceAllString(plain, "image: "+image))
-		code, stdout, stderr := podlease(t, nil, "adopt", "-f", file, "-o=json")
+		args := []string{"adopt", "-f", file, "-o=json"}
+		if want["podlease.io/readiness"] != "" { // only the user knows that DNS must name one Pod
+			args = append(args, "--mode=worker")
+		}
+		code, stdout, stderr := podlease(t, nil, args...)
 		var plan adopt.Plan
 		if err := json.Unmarshal([]byte(stdout), &plan); err != nil || code != 0 || !maps.Equal(plan.Annotations, want) {
 			t.Errorf("exit code %d, %s%s: want %q for\n%s", code, stdout, stderr, want, plain)

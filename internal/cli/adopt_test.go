@@ -166,7 +166,7 @@ func TestAdoptReadsTheCommandFromTheRegistry(t *testing.T) {
 			if code != tc.code || !strings.Contains(strings.Join(strings.Fields(stdout), " "), tc.want) {
 				t.Errorf("exit code %d, want %d and %s in:\n%s", code, tc.code, tc.want, stdout)
 			}
-			if hasSteps := strings.Contains(stdout, "kubectl -n shop patch service/webhook"); hasSteps != (tc.code == 0) {
+			if hasSteps := strings.Contains(stdout, "kubectl -n shop patch deployment/operator"); hasSteps != (tc.code == 0) {
 				t.Errorf("want steps only with a command:\n%s", stdout)
 			}
 		})

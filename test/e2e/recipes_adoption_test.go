@@ -33,13 +33,14 @@ func (a *app) shell(commands string) {
 }
 
 // adopt runs the steps that podlease adopt prints, in their order, and expects a standby afterwards.
-func (a *app) adopt(name string) {
+func (a *app) adopt(name string, flags ...string) {
 	var advice struct {
 		Steps []struct {
 			Commands []string `json:"commands"`
 		} `json:"steps"`
 	}
-	out := a.run(podleaseTool, "adopt", "deployment/"+name, "--output=json", "--stop-signal=TERM") // asks no registry
+	args := []string{"adopt", "deployment/" + name, "--output=json", "--stop-signal=TERM"} // asks no registry
+	out := a.run(podleaseTool, append(args, flags...)...)
 	a.Expect(json.Unmarshal([]byte(out), &advice)).To(Succeed(), out)
 	for _, step := range advice.Steps {
 		for _, commands := range step.Commands {
@@ -86,7 +87,10 @@ func adoptsServer(patches ...string) func(*app) {
 			adopted = a.server(before)
 		})
 		a.Expect(len(got.failures)).To(BeNumerically("<", failOverCost/2), "%v", got.failures)
-		a.expectNoLoss("deletion afterwards", func() { a.deleteHolder(adopted) })
+		// The number refuses connections in a Pod whose app starts or stops.
+		got = a.visitDuring("deletion afterwards", func() { a.deleteHolder(adopted) })
+		a.Expect(len(got.failures)).To(BeNumerically("<", failOverCost/2), "%v", got.failures)
+		a.expectNoLoss("a standby beside the holder", func() { time.Sleep(5 * time.Second) })
 	}
 }
 
@@ -97,7 +101,7 @@ func adoptsSingleton(a *app) {
 	want := a.kubectl("create", "--dry-run=client", "--filename", recipe, fields)
 	a.apply(recipe, plain, "minReadySeconds: null, strategy: null")
 	a.rolledOut()
-	a.adopt("ledger")
+	a.adopt("ledger", "--mode=worker")
 	got := a.kubectl("get", "deployment/ledger", fields)
 	a.Expect(got).To(ContainSubstring("podlease.io/mode"))
 	a.Expect(want).To(HavePrefix(got))

@@ -58,9 +58,6 @@ func expectAnswer(conn *net.TCPConn, kind string) {
 	Expect(string(all[max(len(all)-1, 0):])).To(Equal(kind))
 }
 
-// plannedEnd begins the end of a term. Its result lets the app end.
-type plannedEnd = func() (end func() error)
-
 var _ = Describe("At a planned end", func() {
 	var old, next *forwardtest.Pod
 	var answer chan struct{}
@@ -82,13 +79,13 @@ var _ = Describe("At a planned end", func() {
 		return input.Close, func() { Expect(process.Signal(syscall.SIGTERM)).To(Succeed()) }
 	}
 
-	DescribeTable("requests finish, but idle connections do not delay the hand-over", func(begin plannedEnd) {
+	It("requests finish, but idle connections do not delay the hand-over", func() {
 		start("--on-retire=step-down")
 		requests := map[*net.TCPConn]string{
 			request(old, "w"): "w", request(next, "w"): "w", request(next, "d"): "d", request(next, "s"): "s",
 		}
 		silent, kept := expectText(connect(old), firstIP), expectText(request(next, "k"), "k")
-		end := begin()
+		old.Post("/v1/retire")
 		expectReset(silent)
 		expectReset(kept)
 		waiting := connect(next)
@@ -99,19 +96,21 @@ var _ = Describe("At a planned end", func() {
 			all, _ := io.ReadAll(conn)
 			Expect(string(all[max(len(all)-1, 0):])).To(Equal(kind))
 		}
-		Expect(end()).To(Succeed())
 		expectRest(waiting, secondIP)
-	},
-		Entry("in a deletion", func() func() error {
-			old.Post("/v1/retire")
-			return func() error { return nil }
-		}),
-		Entry("in a step-down under podlease exec", func() func() error {
-			end, _ := startCommand()
-			old.Post("/v1/step-down?for=1h")
-			return end
-		}),
-	)
+	})
+
+	It("idle connections stay for as long as a command runs", func() {
+		start()
+		end, _ := startCommand()
+		silent, kept := expectText(connect(old), firstIP), expectText(request(next, "k"), "k")
+		old.Post("/v1/step-down?for=1h")
+		Consistently(old.Metric, "2s", "100ms").WithArguments("podlease_forward_cut_total").Should(BeZero())
+		expectText(send(kept, "k"), "k")
+		Expect(end()).To(Succeed())
+		expectReset(silent)
+		expectReset(kept)
+		expectRest(connect(next), secondIP)
+	})
 
 	It("a long poll delays a standby's client for a third of the longest wait", func() {
 		workload.ForwarderArgs = []string{"--max-wait=6s"}

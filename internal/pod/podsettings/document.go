@@ -25,7 +25,8 @@ const modeNotes = `
 An annotation of your own overrides the mode's default. The webhook writes the defaults on the Pod.
 
 'PORTS' are the named TCP ports of the app container, except those for metrics: a name that contains
-'metric', or the word 'prom', 'prometheus', 'exporter', 'telemetry', 'monitor' or 'monitoring'.
+'metric', or the word 'prom', 'prometheus', 'exporter', 'telemetry', 'monitor' or 'monitoring'. If
+there is none, they are its TCP ports without a name, such as 'tcp-8080' for port 8080.
 `
 
 const settingsNotes = `
