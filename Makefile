@@ -58,7 +58,7 @@ $(BIN)/podlease:
 	@$(MAKE) --no-print-directory build PROGRAMS=podlease
 
 .PHONY: install
-install: ## Build podlease, and install it in the current context (not kind: REGISTRY=HOST/PATH; values: HELMFLAGS)
+install: ## Build podlease, and install it in the current context (not a local cluster: REGISTRY=HOST/PATH; values: HELMFLAGS)
 	@hack/install $(HELMFLAGS)
 
 .PHONY: demo

@@ -14,5 +14,5 @@ spec:
     spec:
       containers:
       - name: app
-        image: ghcr.io/podlease/sample-app:dev
-        command: [/sample-app, count]
+        image: busybox:1.37
+        command: [sh, -c, 'i=0; while sleep 1; do i=$((i+1)); echo step $i; done']

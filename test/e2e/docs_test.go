@@ -35,7 +35,7 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 		})
 		Expect([]int{manifest, commands}).NotTo(ContainElement(-1), "the README needs a manifest and make install")
 		Expect(os.ReadFile("../../docs/snippets/worker.yaml")).To(ContainSubstring(blocks[manifest].Code))
-		shell(ctx, blocks[commands].Code)
+		shell(ctx, clone.ReplaceAllString(blocks[commands].Code, ""))
 		expectOneCounter(ctx)
 	}, SpecTimeout(5*timeout))
 
@@ -55,6 +55,9 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 		expectTwo(`"name":"(.*)","active":true`, "Start a server", "Hand over", "Clean up")
 	}, SpecTimeout(5*timeout))
 })
+
+// clone matches the commands that lead a reader to where the specs already are.
+var clone = regexp.MustCompile(`(?m)^git clone .*\n`)
 
 // expectOneCounter expects that both Pods of docs/snippets/worker.yaml run, and that one counts.
 func expectOneCounter(ctx context.Context) {

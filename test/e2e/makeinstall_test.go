@@ -69,7 +69,7 @@ var _ = Describe("make install", Label("recipes", "install"), ownCluster, Ordere
 		tryPrintedCommand(ctx, output)
 		used := kubectl(ctx, "get", "pods", "--selector=app=counter", "--output=jsonpath={..spec..image}") + " " +
 			kubectl(ctx, "get", controller, "--namespace", system, "--output=jsonpath={.spec..image}")
-		Expect(strings.Fields(used)).To(HaveEach(HavePrefix(address + "/team/")))
+		Expect(strings.Fields(used)).To(HaveEach(Or(HavePrefix(address+"/team/"), HavePrefix("busybox:"))))
 	}, SpecTimeout(5*timeout))
 })
 
@@ -107,7 +107,7 @@ func makeInstall(ctx context.Context, name string, variables ...string) (string,
 	return string(output), err
 }
 
-// tryPrintedCommand starts the sample app anew, as make install proposes.
+// tryPrintedCommand starts the README's worker anew, as make install proposes.
 func tryPrintedCommand(ctx context.Context, output string) {
 	GinkgoHelper()
 	printed := regexp.MustCompile(`To try it:\n(.*)`).FindStringSubmatch(output)

@@ -1,0 +1,125 @@
+// Package install_test runs the script of make install with stand-ins for the programs that it
+// calls. test/e2e runs it on a cluster.
+package install_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// standIns are shell scripts, by their path in the copy of the repository. Each also appends its
+// command line to the file calls.
+var standIns = map[string]string{
+	"path/kubectl": `case "$*" in
+	  "config current-context") echo "$CONTEXT" ;;
+	  "config view"*) printf %s "${PROVIDER:-}" ;;
+	  *"get nodes"*) echo amd64 ;;
+	esac`,
+	"path/make": `[ "$1" = image ] || exit 0
+	mkdir -p "${4#IMAGES=}" && cd "${4#IMAGES=}" || exit 1
+	for name in controller sidecar podlease sample-app; do
+	  echo "[{\"Config\":\"$SOURCE\",\"RepoTags\":[\"example.test/$name:dev\"]}]" >manifest.json
+	  touch -t 200001010000 manifest.json && tar -cf $name.tar manifest.json
+	done`,
+	// The tags of this registry are immutable.
+	"bin/crane": `has() { grep -qxF "$1" "$ROOT/tags" 2>/dev/null; }
+	add() { ! has "$1" && echo "$1" >>"$ROOT/tags"; }
+	case "$1 $2" in
+	  "digest --tarball") echo sha256:0 ;;
+	  digest*) has "$2" ;;
+	  tag*) add "${2%:*}:$3" ;;
+	  "index append") for tag; do :; done; add "$tag" ;;
+	esac`,
+	"test/cluster/cluster": `echo KUBECONFIG=/there/is/none`,
+	"path/helm":            "",
+	"path/kind":            "",
+	"path/k3d":             "",
+	"path/minikube":        "",
+}
+
+// repository is a folder with the scripts and the stand-ins.
+type repository string
+
+func newRepository(t *testing.T) repository {
+	t.Helper()
+	root := t.TempDir()
+	write := func(path, text string) {
+		path = filepath.Join(root, path)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for path, script := range standIns {
+		write(path, "#!/bin/sh\necho \"${0##*/} $*\" >>\"$ROOT/calls\"\n"+script+"\n")
+	}
+	for _, path := range []string{"hack/install", "hack/deliver"} {
+		script, err := os.ReadFile("../../" + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(path, string(script))
+	}
+	return repository(root)
+}
+
+// install runs the script, and returns its output and the calls of the stand-ins.
+func (r repository) install(t *testing.T, env ...string) (output, calls string, err error) {
+	t.Helper()
+	root := string(r)
+	cmd := exec.CommandContext(t.Context(), root+"/hack/install")
+	cmd.Env = append([]string{"ROOT=" + root, "PATH=" + root + "/path:" + os.Getenv("PATH")}, env...)
+	printed, err := cmd.CombinedOutput()
+	called, readErr := os.ReadFile(root + "/calls")
+	if readErr != nil || os.Remove(root+"/calls") != nil {
+		t.Fatalf("the script has called no stand-in: %v\n%s", readErr, printed)
+	}
+	return string(printed), string(called), err
+}
+
+func TestLocalClustersGetEachImageWithoutARegistry(t *testing.T) {
+	for load, env := range map[string][]string{
+		"kind load image-archive --name mine ": {"CONTEXT=kind-mine"},
+		"k3d image import --cluster mine ":     {"CONTEXT=k3d-mine"},
+		"minikube --profile mine image load ":  {"CONTEXT=mine", "PROVIDER=minikube.sigs.k8s.io"},
+	} {
+		output, calls, err := newRepository(t).install(t, env...)
+		if err != nil || strings.Count(calls, load) != 4 || !strings.Contains(calls, "\nhelm upgrade --install") {
+			t.Errorf("%s: error %v, want 4 calls of %q and one of Helm:\n%s%s", env, err, load, calls, output)
+		}
+	}
+}
+
+func TestAnotherClusterNeedsARegistry(t *testing.T) {
+	output, calls, err := newRepository(t).install(t, "CONTEXT=production")
+	if err == nil || !strings.Contains(output, "make install REGISTRY=") || strings.Contains(calls, "make ") {
+		t.Errorf("error %v, want advice before the build:\n%s%s", err, calls, output)
+	}
+}
+
+func TestUpgradesWorkWithImmutableTags(t *testing.T) {
+	r := newRepository(t)
+	controllerTag := func(source string) string {
+		output, calls, err := r.install(t, "CONTEXT=production", "REGISTRY=registry.test/team", "SOURCE="+source)
+		tag := regexp.MustCompile(`\nhelm .* image.repository=registry.test/team/controller,image.tag=([\w-]+)`).
+			FindStringSubmatch(calls)
+		if err != nil || tag == nil {
+			t.Fatalf("source %s: error %v, want a call of Helm:\n%s%s", source, err, calls, output)
+		}
+		pushed, err := os.ReadFile(string(r) + "/tags")
+		if err != nil || !strings.Contains(string(pushed), "/controller:"+tag[1]+"\n") {
+			t.Errorf("source %s: the registry lacks the tag %s: %v\n%s", source, tag[1], err, pushed)
+		}
+		return tag[1]
+	}
+	first, again, changed := controllerTag("a"), controllerTag("a"), controllerTag("b")
+	if first != again || first == changed {
+		t.Errorf("tags %s, %s and %s: want a new tag only for the changed source", first, again, changed)
+	}
+}
