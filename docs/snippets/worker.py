@@ -1,11 +1,11 @@
 import os, time, urllib.request
 
-leader = os.environ["PODLEASE_URL"] + "/leader"
+sidecar = os.environ.get("PODLEASE_URL")  # without podlease, this Pod is never active
 ask = urllib.request.build_opener(urllib.request.ProxyHandler({})).open  # never through a proxy
 
 def active():
     try:
-        return ask(leader, timeout=1).status == 200
+        return bool(sidecar) and ask(sidecar + "/leader", timeout=1).status == 200
     except Exception:  # 503, or no reply in time
         return False
 

@@ -25,7 +25,8 @@ var _ = Describe("A worker of docs/snippets", func() {
 			})
 			behaviour.ExpectActive(ctx, active)
 			f := newFront(active)
-			steps := startWorker(interpreter, snippet, f.URL)
+			withoutPodlease := startWorker(interpreter, snippet)
+			steps := startWorker(interpreter, snippet, "PODLEASE_URL="+f.URL)
 			Eventually(steps).WithContext(ctx).Should(BeNumerically(">=", 3))
 
 			By("pausing the sidecar")
@@ -40,6 +41,9 @@ var _ = Describe("A worker of docs/snippets", func() {
 			By("leaving requests without a reply")
 			f.silent.Store(true)
 			f.expectStopped(ctx, steps)
+
+			By("looking at a worker that has run all that time without PODLEASE_URL")
+			Expect(withoutPodlease()).To(BeZero())
 		},
 		Entry("in Python", "python3", "worker.py", SpecTimeout(behaviour.Timeout)),
 		Entry("in Node.js", "node", "worker.mjs", SpecTimeout(behaviour.Timeout)),
@@ -48,10 +52,10 @@ var _ = Describe("A worker of docs/snippets", func() {
 })
 
 // startWorker runs a snippet, and returns a function that counts its steps.
-func startWorker(interpreter, snippet, url string) (steps func() int64) {
+func startWorker(interpreter, snippet string, env ...string) (steps func() int64) {
 	GinkgoHelper()
 	cmd := exec.Command(interpreter, "../../docs/snippets/"+snippet)
-	cmd.Env = append(os.Environ(), "PODLEASE_URL="+url)
+	cmd.Env = append(os.Environ(), env...)
 	worker, err := child.Start(cmd)
 	Expect(err).NotTo(HaveOccurred(), "make test-interop installs python3, node and java on Debian")
 	DeferCleanup(worker.Kill)
