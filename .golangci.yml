@@ -177,6 +177,7 @@ linters:
           files: ["**/pkg/redlock/redisnode/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/base/logging$
             - github.com/podlease/podlease/internal/base/plaintext$
             - github.com/podlease/podlease/pkg/redlock$
             - github.com/go-logr/logr
@@ -200,6 +201,7 @@ linters:
           files: ["**/pkg/election/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/base/logging$
             - github.com/podlease/podlease/internal/candidate$
             - github.com/podlease/podlease/internal/lease/naming$
             - github.com/podlease/podlease/internal/lease/timing$
@@ -271,6 +273,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/base/logging$
             - github.com/podlease/podlease/internal/base/boottime$
             - github.com/podlease/podlease/internal/lease/permits$
             - github.com/podlease/podlease/internal/lease/timing$
@@ -409,6 +412,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/base/logging$
             - github.com/podlease/podlease/internal/pod/annotations$
             - github.com/podlease/podlease/internal/controller/injection$
             - github.com/podlease/podlease/internal/controller/podplan$
@@ -486,6 +490,7 @@ linters:
           files: ["**/internal/exec/standalone/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/base/logging$
             - github.com/podlease/podlease/internal/base/boottime$
             - github.com/podlease/podlease/internal/exec/
             - github.com/podlease/podlease/internal/cmdline/settings$

@@ -66,7 +66,7 @@ podDisruptionBudget:
   enabled: true
 
 controller:
-  # -- `debug`, `info` or `error`.
+  # -- `debug`, `info`, `warning` or `error`.
   logLevel: info
   # -- `json` or `text`.
   logFormat: json

@@ -18,6 +18,10 @@ func (t *tool) installCommand() *cobra.Command {
 		Example: t.examples([2]string{"install /shared/podlease", "in an init container"}),
 	}, func(flags *settings.Flags) action {
 		return func(ctx context.Context, args []string) error {
+			if len(args) == 0 {
+				return &settings.Error{Text: "install: this tool does not install podlease in a cluster: " +
+					"run make install in a clone of podlease, or use its Helm chart"}
+			}
 			var install execcmd.Install
 			if err := install.Complete(flags, args); err != nil {
 				return err

@@ -120,19 +120,30 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 		c.Args = noArguments
 	}
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })
+	var helpAll bool
+	if flags.HasShortHelp() {
+		c.Flags().BoolVar(&helpAll, settings.HelpAllFlag, false, "print the help with a description of every flag")
+	}
 	c.SetUsageFunc(func(c *cobra.Command) error {
 		w := c.OutOrStderr()
 		fmt.Fprintf(w, "Usage:\n  %s\n\nExamples:\n%s\n", c.UseLine(), c.Example)
 		if !flags.Grouped() {
 			fmt.Fprintln(w, "Flags:")
 		}
-		flags.WriteHelp(w)
+		if helpAll {
+			flags.WriteHelp(w)
+		} else {
+			flags.WriteShortHelp(w)
+		}
 		if text := c.Annotations[afterFlags]; text != "" {
 			fmt.Fprintf(w, "\n%s\n", text)
 		}
 		return nil
 	})
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if helpAll {
+			return c.Help()
+		}
 		if err := flags.ReadEnv(t.Env); err != nil {
 			return err
 		}

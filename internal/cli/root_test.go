@@ -50,6 +50,10 @@ var wrongCommandLines = map[string]struct {
 		args: []string{"status", "redis://u:hunter2@b:1", "--redis=127.0.0.1:1"},
 		want: []string{`"redis://…@b:1"`, "--redis"},
 	},
+	"status, no port": {
+		args: []string{"status", "--redis=127.0.0.1"}, want: []string{"not allowed: host or port is missing; want host:port"},
+	},
+	"install, no path": {args: []string{"install"}, want: []string{"make install"}},
 	"status, two places": {
 		args: []string{"status", "--redis=a:1", "-A", "-n", "shop"},
 		want: []string{"--namespace", `"shop"`, "--all-namespaces"},
@@ -200,10 +204,17 @@ func TestHelpOfExecBeginsWithTheCommonFlags(t *testing.T) {
 	}
 	flags := settings.NewFlags("podlease")
 	new(standalone.Options).AddFlags(flags)
+	_, all, _ := podlease(t, nil, "exec", "--help-all")
 	for _, name := range flags.Names() {
-		if found := regexp.MustCompile(`(?m)^  --`+name+`([ \[]|$)`).FindAllString(help, -1); len(found) != 1 {
-			t.Errorf("the help describes --%s %d times, want once", name, len(found))
+		if found := regexp.MustCompile(`(?m)^  --`+name+`([ \[]|$)`).FindAllString(all, -1); len(found) != 1 {
+			t.Errorf("--help-all describes --%s %d times, want once", name, len(found))
 		}
+		if !regexp.MustCompile(` --` + name + `[ ,\n]`).MatchString(help) {
+			t.Errorf("--help does not name --%s", name)
+		}
+	}
+	if lines := strings.Count(help, "\n"); lines > 110 || !strings.Contains(help, "--help-all") {
+		t.Errorf("--help has %d lines, want at most 110, and one that names --help-all", lines)
 	}
 }
 

@@ -28,8 +28,7 @@ Without NAME, the Redis user needs the permission +scan.
 
 Exit codes:
   0  success
-  1  with --redis: the holder is unknown, because fewer than a quorum of the nodes answer;
-     or another error
+  1  with --redis: fewer than a quorum of the nodes answer and are eligible; or another error
   2  wrong settings`
 
 // Values of --output.

@@ -64,6 +64,8 @@ func (o *nodeOptions) open(f *settings.Flags) (*survey.Nodes, error) {
 // has the role labels of the Pods.
 type redisReport struct {
 	Locks []redisLock `json:"locks"`
+
+	allowIneligible bool // the candidates count ineligible nodes
 }
 
 type redisLock struct {
@@ -107,7 +109,7 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *survey.Nodes, loc
 			return nil, err
 		}
 	}
-	r := redisReport{Locks: []redisLock{}}
+	r := redisReport{Locks: []redisLock{}, allowIneligible: o.redis.AllowUnfit}
 	for _, lock := range locks {
 		l := redisLock{Lock: servers.Lock(ctx, o.names, lock, o.quarantine)}
 		l.Pods = labelled(candidates, l.Lock)
@@ -135,9 +137,12 @@ func labelled(candidates []cluster.Candidate, l survey.Lock) []labelledPod {
 
 func (r redisReport) problem() error {
 	for _, l := range r.Locks {
-		if l.Quorum.Answered < l.Quorum.Needed {
-			return fmt.Errorf("lock %s: no quorum: %d of %d nodes answered",
-				l.Lock.Lock, l.Quorum.Answered, l.Quorum.Size)
+		switch q := l.Quorum; {
+		case q.Answered < q.Needed:
+			return fmt.Errorf("lock %s: no quorum: %s", l.Lock.Lock, answered(q))
+		case q.Answered-q.Ineligible < q.Needed && !r.allowIneligible:
+			return fmt.Errorf("lock %s: no quorum: %s: a lease needs %d eligible nodes: "+
+				"fix the nodes, or add --allow-unfit-nodes if the candidates have it", l.Lock.Lock, answered(q), q.Needed)
 		}
 	}
 	return nil
@@ -156,6 +161,7 @@ func (r redisReport) writeTable(w io.Writer) error {
 		if err := writeNodes(w, l.Nodes); err != nil {
 			return err
 		}
+		writeIneligible(w, l.Nodes)
 		writeQuarantine(w, l.Lock)
 		if err := writePods(w, l); err != nil {
 			return err
@@ -172,10 +178,21 @@ func heldBy(l survey.Lock) string {
 		return fmt.Sprintf("not available: its key never expires, %d of %d nodes; "+
 			"find out which program wrote the key, and delete it if no program needs it", q.Held, q.Size)
 	case l.HolderKnown:
-		return fmt.Sprintf("no holder, %d of %d nodes answered", q.Answered, q.Size)
+		return "no holder, " + answered(q)
 	default:
-		return fmt.Sprintf("holder unknown, %d of %d nodes answered", q.Answered, q.Size)
+		return "holder unknown, " + answered(q)
 	}
+}
+
+func answered(q survey.Quorum) string {
+	text := fmt.Sprintf("%d of %d nodes answered", q.Answered, q.Size)
+	if q.Ineligible > 0 {
+		text += fmt.Sprintf(", %d of them ineligible", q.Ineligible)
+	}
+	if q.RefusedCredentials > 0 {
+		text += fmt.Sprintf(", and %d refused the credentials", q.RefusedCredentials)
+	}
+	return text
 }
 
 // token describes the fencing token. Without a quorum of equal counters, it only describes the next
@@ -207,6 +224,14 @@ func writeNodes(w io.Writer, votes []survey.Vote) error {
 		}
 	}
 	return table.Flush()
+}
+
+func writeIneligible(w io.Writer, votes []survey.Vote) {
+	for _, v := range votes {
+		if v.Ineligible != "" {
+			fmt.Fprintf(w, "  node %s is ineligible: %s\n", v.Node, v.Ineligible)
+		}
+	}
 }
 
 // writeQuarantine names the nodes that grant no new lease yet, and says if that delays an election.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/candidate"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/lease/timing"
@@ -203,7 +204,7 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 	}
 	cfg.Log = cfg.Log.WithValues("lock", cfg.Lock)
 	for _, warning := range timing.Priority(cfg.Priority).Warnings() {
-		cfg.Log.Info("warning", "about", warning)
+		logging.Warn(cfg.Log, "warning", "about", warning)
 	}
 	c := &Candidate{
 		cfg: cfg, locker: locker, contender: locker.NewContender(cfg.Lock), opt: locker.Options(),

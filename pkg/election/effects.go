@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/candidate"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -55,7 +56,7 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 		c.tasks.Go(func() { c.renew(lockCtx, lease) })
 	case candidate.LetExpire:
 		c.leaveLock()
-		c.cfg.Log.Info("lease not released: the workload still runs, so the lease stays until it expires")
+		logging.Warn(c.cfg.Log, "lease not released: the workload still runs, so the lease stays until it expires")
 	case candidate.Restart:
 		c.leaveLock()
 		c.restart = fmt.Errorf("%w: %s", ErrRestart, e.Reason)
@@ -208,7 +209,8 @@ func (c *Candidate) observe() error {
 		c.cfg.Log.Info("the term ends: the workload cannot act", "reason", e.Workload.Reason)
 	}
 	if newConflict {
-		c.cfg.Log.Info("the candidate does not contend: its settings conflict with the holder's", "reason", view.Reason)
+		logging.Warn(c.cfg.Log, "the candidate does not contend: its settings conflict with the holder's",
+			"reason", view.Reason)
 	}
 	forgetsHolder := view.Holder != "" && view.Remaining <= c.tickInterval()+c.opt.NodeTimeout
 	if idle && now >= c.probeAt && (forgetsHolder || quorum < 0 || quorum >= c.opt.TTL) {

@@ -81,7 +81,8 @@ func (m *machine) obstacle(now time.Duration, owner string) (Obstacle, error) {
 	case owner != "":
 		return HeldByOther, errors.New("held by " + ownerName(owner))
 	case answered < q:
-		return NoQuorum, withNodes(fmt.Errorf("%w: %d of %d nodes answered", ErrNoQuorum, answered, n), failures)
+		return NoQuorum, withNodes(
+			fmt.Errorf("%w: %d of %d nodes answered%s", ErrNoQuorum, answered, n, refusedLogins(failures)), failures)
 	case n-inQuarantine < q:
 		return Quarantine, fmt.Errorf("nodes in quarantine, %d s left%s", int(left.Seconds())+1, m.infoAdvice(now))
 	}
@@ -126,10 +127,38 @@ func (m *machine) takeErrors() []error {
 	return errs
 }
 
-// withNodes appends the errors of nodes to an error.
+// refusedLogins continues "… nodes answered". Such nodes are up, so the count alone would mislead.
+func refusedLogins(failures []error) string {
+	refused := 0
+	for _, err := range failures {
+		if node, ok := errors.AsType[*NodeError](err); ok && node.Kind == KindAuth {
+			refused++
+		}
+	}
+	if refused == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", and %d refused the credentials", refused)
+}
+
+// withNodes appends the errors of nodes to an error. Its text has each hint only once.
 func withNodes(err error, nodes []error) error {
-	for _, node := range nodes {
-		err = fmt.Errorf("%w; %w", err, node)
+	given := map[string]bool{}
+	for _, failure := range nodes {
+		if node, ok := errors.AsType[*NodeError](failure); ok && node.Hint != "" {
+			if given[node.Hint] {
+				failure = withoutHint{node}
+			}
+			given[node.Hint] = true
+		}
+		err = fmt.Errorf("%w; %w", err, failure)
 	}
 	return err
 }
+
+// withoutHint leaves a node's hint out of the text. errors.As still finds the whole error.
+type withoutHint struct{ node *NodeError }
+
+func (e withoutHint) Error() string { return (&NodeError{Node: e.node.Node, Err: e.node.Err}).Error() }
+
+func (e withoutHint) Unwrap() error { return e.node }

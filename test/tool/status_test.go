@@ -3,6 +3,8 @@ package tool_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
@@ -87,6 +89,39 @@ var _ = Describe("podlease status", func() {
 			return run(ctx, "status", redisFlag(servers...), "--quarantine=1ms", "orders").stdout
 		}).WithContext(ctx).WithPolling(200 * time.Millisecond).
 			Should(And(HavePrefix("LOCK orders"), Not(ContainSubstring("quarantine"))))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("names ineligible nodes, and fails if the others are no quorum", func(ctx SpecContext) {
+		servers := redistest.Cluster(GinkgoTB(), 3)
+		evict := func(s *redistest.Server) {
+			Expect(s.Client().ConfigSet(ctx, "maxmemory", "100mb").Err()).To(Succeed())
+			Expect(s.Client().ConfigSet(ctx, "maxmemory-policy", "allkeys-lru").Err()).To(Succeed())
+		}
+		evict(servers[0])
+		r := run(ctx, "status", redisFlag(servers...), "orders")
+		Expect(r.code).To(BeZero(), r.stderr)
+		Expect(r.stdout).To(ContainSubstring("node %s is ineligible: may evict locks", servers[0].Addr()))
+
+		evict(servers[1])
+		r = run(ctx, "status", redisFlag(servers...), "orders")
+		Expect(r.code).To(Equal(1))
+		Expect(r.stdout).To(HavePrefix("LOCK orders: no holder, 3 of 3 nodes answered, 2 of them ineligible\n"))
+		Expect(r.stderr).To(ContainSubstring("a lease needs 2 eligible nodes"))
+		r = run(ctx, "status", redisFlag(servers...), "--allow-unfit-nodes", "-o=json", "orders")
+		Expect(r.code).To(BeZero(), r.stderr)
+		Expect(r.stdout).To(And(ContainSubstring(`"ineligible":2`), ContainSubstring(`"ineligible":"may evict`)))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("says that nodes refuse the credentials, as exec does", func(ctx SpecContext) {
+		wrong := []string{
+			redisFlag(redistest.Cluster(GinkgoTB(), 3)...), "--username=nobody", "--password-file=" + file("wrong"),
+		}
+		const cause = "no quorum: 0 of 3 nodes answered, and 3 refused the credentials"
+		Expect(run(ctx, slices.Concat([]string{"status", "orders"}, wrong)...).stderr).To(ContainSubstring(cause))
+		r := run(ctx, slices.Concat([]string{"exec", "--lock=orders", "--wait=2s", "--log-level=error"}, wrong,
+			[]string{"--", "true"})...)
+		Expect(r.stderr).To(ContainSubstring(cause))
+		Expect(strings.Count(r.stderr, "correct the credentials")).To(Equal(1), r.stderr)
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("lists all locks, including those without a holder", func(ctx SpecContext) {

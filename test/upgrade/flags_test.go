@@ -25,6 +25,9 @@ func (c command) help(ctx context.Context, flags ...string) string {
 	if Expect(err).NotTo(HaveOccurred()); code != 0 {
 		return ""
 	}
+	if strings.Contains(stdout, "\n  --help-all\n") && !slices.Contains(flags, "--help-all") {
+		return c.help(ctx, append(slices.Clone(flags), "--help-all")...)
+	}
 	return stdout
 }
 

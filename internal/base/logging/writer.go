@@ -1,4 +1,5 @@
-// Package logging keeps a blocked or closed log from stalling or ending a program.
+// Package logging writes warnings, and keeps a blocked or closed log from stalling or ending a
+// program.
 package logging
 
 import (

@@ -45,6 +45,10 @@ type Quorum struct {
 	Held int `json:"held"`
 	// InQuarantine counts the nodes that have answered, but grant no new lease yet.
 	InQuarantine int `json:"inQuarantine"`
+	// Ineligible counts the nodes that have answered, but may not vote.
+	Ineligible int `json:"ineligible"`
+	// RefusedCredentials counts the nodes that are up, but have not accepted the user or password.
+	RefusedCredentials int `json:"refusedCredentials"`
 }
 
 // Vote is the state of one lock on one node.
@@ -59,10 +63,13 @@ type Vote struct {
 	// QuarantineMs is the time until the node grants new leases. It is 0 if the node's quarantine
 	// is over, or if its uptime is unknown.
 	QuarantineMs int64 `json:"quarantineMs"`
+	// Ineligible is the reason why the node may not vote, or empty.
+	Ineligible string `json:"ineligible,omitempty"`
 	// Error is the reason why the node has not answered.
 	Error string `json:"error,omitempty"`
 
 	owner string
+	kind  redlock.ErrorKind // of Error
 }
 
 // Lock reads the state of one lock from all nodes. It changes nothing. quarantine is that of the
@@ -81,8 +88,13 @@ func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quaranti
 	r, err := ask(ctx, node, firstProbe(keys, quarantine))
 	if err != nil {
 		v.Error = err.Error()
+		if failed, ok := errors.AsType[*redlock.NodeError](err); ok {
+			v.kind = failed.Kind
+		}
 		return v
 	}
+	reason, _ := node.Fitness()
+	v.Ineligible = plaintext.Reply(reason)
 	v.LatencyMs = float64(r.took().Microseconds()) / 1000
 	v.FencingToken, v.QuarantineMs = r.Fence, r.quarantineLeft(quarantine).Milliseconds()
 	if r.Outcome == redlock.Held {
@@ -103,17 +115,13 @@ func ownerName(owner string) string {
 
 // count works out the holder and the fencing tokens from the votes.
 func (l *Lock) count() {
-	l.Quorum = Quorum{Size: len(l.Nodes), Needed: redlock.Quorum(len(l.Nodes))}
+	l.Quorum = countNodes(l.Nodes)
 	held, neverExpires := map[string]int{}, map[string]bool{}
 	var counters []uint64
 	owner := "" // has the votes of a quorum
 	for _, v := range l.Nodes {
 		if v.Error != "" {
 			continue
-		}
-		l.Quorum.Answered++
-		if v.QuarantineMs > 0 {
-			l.Quorum.InQuarantine++
 		}
 		counters = append(counters, v.FencingToken)
 		if v.owner == "" {
@@ -136,6 +144,26 @@ func (l *Lock) count() {
 		slices.Sort(counters)
 		l.FencingToken = counters[len(counters)-l.Quorum.Needed]
 	}
+}
+
+// countNodes counts everything but the votes.
+func countNodes(nodes []Vote) Quorum {
+	q := Quorum{Size: len(nodes), Needed: redlock.Quorum(len(nodes))}
+	for _, v := range nodes {
+		if v.Error == "" {
+			q.Answered++
+		}
+		if v.QuarantineMs > 0 {
+			q.InQuarantine++
+		}
+		if v.Ineligible != "" {
+			q.Ineligible++
+		}
+		if v.kind == redlock.KindAuth {
+			q.RefusedCredentials++
+		}
+	}
+	return q
 }
 
 // termToken returns the number that the counters of a quorum of the owner's nodes have, or 0. A

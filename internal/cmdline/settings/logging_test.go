@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -22,12 +23,13 @@ func logWith(t *testing.T, args ...string) string {
 	log := l.Logger(&out)
 	log.V(1).Info("details", "n", 1)
 	log.Info("started", "lock", "orders")
+	logging.Warn(log.WithValues("lock", "orders"), "one node", "nodes", 1)
 	log.Error(errors.New("refused"), "not published")
 	return out.String()
 }
 
 func TestLogLevelHidesLowerLevels(t *testing.T) {
-	for level, want := range map[string]int{"debug": 3, "info": 2, "error": 1} {
+	for level, want := range map[string]int{"debug": 4, "info": 3, "warning": 2, "error": 1} {
 		if got := strings.Count(logWith(t, "--log-level="+level), "\n"); got != want {
 			t.Errorf("--log-level=%s: %d lines, want %d", level, got, want)
 		}
@@ -36,7 +38,7 @@ func TestLogLevelHidesLowerLevels(t *testing.T) {
 
 func TestLogFormats(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(logWith(t, "--log-level=debug")), "\n")
-	for i, want := range []string{"debug", "info", "error"} {
+	for i, want := range []string{"debug", "info", "warning", "error"} {
 		var line struct{ Level, Msg, Time string }
 		if err := json.Unmarshal([]byte(lines[i]), &line); err != nil || line.Level != want || line.Time == "" {
 			t.Errorf("line %s: level %q, error %v, want the level %q and a time", lines[i], line.Level, err, want)
@@ -44,5 +46,8 @@ func TestLogFormats(t *testing.T) {
 	}
 	if text := logWith(t, "--log-format=text"); !strings.Contains(text, "level=info msg=started lock=orders\n") {
 		t.Errorf("text %q, want level, msg and lock as key=value", text)
+	}
+	if text := logWith(t, "--log-format=text"); !strings.Contains(text, `msg="one node" lock=orders nodes=1`) {
+		t.Errorf("text %q, want a warning with the values of its logger", text)
 	}
 }

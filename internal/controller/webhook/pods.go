@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/controller/injection"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -100,7 +101,7 @@ func (p *Pods) answer(ctx context.Context, req admission.Request) (admission.Res
 		return admission.Errored(http.StatusInternalServerError, fmt.Errorf("podlease: %w", err)), ResultError
 	}
 	if len(result.Warnings) > 0 { // the creator of a Pod is often a program that does not show them
-		log.Info("pod injected with warnings", "warnings", result.Warnings)
+		logging.Warn(log, "pod injected with warnings", "warnings", result.Warnings)
 	}
 	log.V(1).Info("pod injected", "lock", result.Lock, "reasons", result.Reasons)
 	return response.WithWarnings(result.Warnings...), ResultInjected

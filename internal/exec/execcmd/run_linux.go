@@ -48,7 +48,7 @@ func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 		return exit.Report(err, "podlease", stderr)
 	}
 	if o.signalsTwice() {
-		log.Info("warning", "about", o.command[0]+" passes signals on, so the app gets each one twice, "+
+		logging.Warn(log, "warning", "about", o.command[0]+" passes signals on, so the app gets each one twice, "+
 			"and a second SIGTERM may cut its clean-up short: add --signal-to=process")
 	}
 	group := o.signalsGroup()

@@ -46,11 +46,12 @@ func (o *Options) AddFlags(f *settings.Flags) {
 	f.Group("Common flags", "lock", "redis", "sidecar", "wait", "run-id")
 	f.Group("The command", "on-loss", "stop-signal", "signal-to")
 	f.Group("The log", "log-level", "log-format")
-	f.Group("Access to the Redis nodes", "username", "username-file", "password-file",
-		"tls-ca-file", "tls-cert-file", "tls-key-file", "tls-server-name")
-	f.Group("Times", "ttl", "renew-interval", "stop-budget", "node-timeout", "quarantine", "keep-for")
-	f.Group("This candidate", "identity", "cluster-name", "priority")
-	f.Group("Keys and fencing tokens", "key-prefix", "bare-key", "fencing", "idle-counters")
+	f.RareGroup("Credentials", "username", "username-file", "password-file")
+	f.RareGroup("TLS", "tls-ca-file", "tls-cert-file", "tls-key-file", "tls-server-name")
+	f.RareGroup("Times", "ttl", "renew-interval", "stop-budget", "node-timeout", "quarantine", "keep-for")
+	f.RareGroup("This candidate", "identity", "cluster-name", "priority")
+	f.RareGroup("Keys and fencing tokens", "key-prefix", "bare-key", "fencing", "idle-counters")
+	f.RareGroup("Unusual setups", "sidecar-control", "allow-unfit-nodes")
 }
 
 // Complete sets defaults that depend on other settings, and checks all values.

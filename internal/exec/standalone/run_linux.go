@@ -6,6 +6,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
 	"github.com/podlease/podlease/internal/exec/execcmd"
@@ -24,7 +25,7 @@ func (o *Options) Run(ctx context.Context, p execcmd.Process) error {
 // openLease returns the leadership of a candidate in this process. The caller must call end.
 func (o *Options) openLease(log logr.Logger) (l guard.Leadership, end func(), err error) {
 	for _, warning := range o.warnings {
-		log.Info("warning", "about", warning)
+		logging.Warn(log, "warning", "about", warning)
 	}
 	options := nodes.Options(o.lease, o.identity.Name)
 	options.NoFencing = o.fencing == "off"

@@ -88,7 +88,7 @@ func TestErrorNamesTheKeyTheValueAndTheAllowedValues(t *testing.T) {
 		{"priority", "101", "from -100 to 0"},
 		{"priority", "high", "from -100 to 0"},
 		{"fencing", "etcd", `"redis", "kubernetes", "off"`},
-		{"log-level", "trace", `"debug", "info", "error"`},
+		{"log-level", "trace", `"debug", "info", "warning", "error"`},
 		{"app-health", "http://10.0.0.1:80/", "on loopback"},
 		{"app-health", "http://127.0.0.1/", "with a port"},
 		{"app-health", "yes", `"auto"`},

@@ -85,7 +85,7 @@ var table = []Key{
 	{
 		Name: annotations.LogLevel, Author: User, Default: "the chart's, else `info`", Flag: "log-level", Chart: "logLevel",
 		Meaning: "The log level of the sidecar.",
-		Values:  []string{"debug", "info", "error"},
+		Values:  []string{"debug", "info", "warning", "error"},
 	},
 	{
 		Name: annotations.AppHealth, Author: User, Builtin: annotations.Auto,

@@ -139,7 +139,7 @@ func (s *sidecar) event(e election.Event) {
 
 func (s *sidecar) logStart(version string) {
 	for _, warning := range s.opt.Warnings {
-		s.log.Info("warning", "about", warning)
+		logging.Warn(s.log, "warning", "about", warning)
 	}
 	if s.opt.Lease.Unsafe {
 		s.log.Error(nil, "stop budget is negative: two candidates will be active at once; use this only in tests")

@@ -159,7 +159,7 @@ var wrongValues = map[string]struct {
 	"on retire":           {[]string{"--on-retire=leave"}, "--on-retire", "step-down-when-ready"},
 	"replaced after exit": {[]string{"--replaced-after-exit=soon"}, "--replaced-after-exit", "true or false"},
 	"idle counters":       {[]string{"--idle-counters=x"}, "--idle-counters", "want"},
-	"log level":           {[]string{"--log-level=warn"}, "--log-level", "debug, info or error"},
+	"log level":           {[]string{"--log-level=warn"}, "--log-level", "debug, info, warning or error"},
 	"log format":          {[]string{"--log-format=xml"}, "--log-format", "json or text"},
 	"no value":            {[]string{"--ttl"}, "--ttl", "has no value"},
 	"unknown flag":        {[]string{"--lokc=a"}, "--lokc", "unknown flag"},
@@ -275,7 +275,7 @@ func TestHelpListsEveryFlag(t *testing.T) {
 		}
 	}
 	for flag, allowed := range map[string]string{
-		"log-level": "debug, info or error", "log-format": "json or text", "publish": "auto, kubernetes or none",
+		"log-level": "debug, info, warning or error", "log-format": "json or text", "publish": "auto, kubernetes or none",
 		"fencing": "redis, kubernetes or off", "on-loss": "none or exit", "priority": "a whole number from -100 to 0",
 	} {
 		_, about, _ := strings.Cut(stdout, "--"+flag+" ")

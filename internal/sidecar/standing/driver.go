@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/sidecar/podinfo"
@@ -163,7 +164,7 @@ func (d *Driver) readPod() {
 		d.pod.read(p, &d.cfg, func(message, key, about string) {
 			if value := p.Annotations[key]; value != d.warned[key] {
 				d.warned[key] = value
-				d.cfg.Log.Info(message, "annotation", key, "value", value, "about", about)
+				logging.Warn(d.cfg.Log, message, "annotation", key, "value", value, "about", about)
 			}
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -89,9 +90,10 @@ func (n *Node) setEligibility(e eligibility) {
 	case e.reason == "":
 		n.cfg.Log.Info("node is eligible again", "node", n.Name())
 	case n.cfg.AllowUnfit:
-		n.cfg.Log.Info("ineligible node counts because the settings allow it", "node", n.Name(), "reason", e.reason)
+		logging.Warn(n.cfg.Log, "ineligible node counts because the settings allow it",
+			"node", n.Name(), "reason", e.reason)
 	default:
-		n.cfg.Log.Info("node is ineligible", "node", n.Name(), "reason", e.reason, "hint", e.hint)
+		logging.Warn(n.cfg.Log, "node is ineligible", "node", n.Name(), "reason", e.reason, "hint", e.hint)
 	}
 }
 

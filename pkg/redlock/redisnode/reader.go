@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -152,7 +153,7 @@ func (n *Node) logNoPublish(reason string) {
 	}
 	n.loggedNoPublish = true
 	_, hint := diagnoseReply(reason)
-	n.cfg.Log.Info("server forbids release notices, so hand-overs are slow",
+	logging.Warn(n.cfg.Log, "server forbids release notices, so hand-overs are slow",
 		"node", n.Name(), "reason", plaintext.Reply(reason), "hint", hint)
 }
 
@@ -165,7 +166,8 @@ func (n *Node) logRefusal(failed *redlock.NodeError, err error) error {
 	}
 	if failed.Kind != n.loggedRefusal {
 		n.loggedRefusal = failed.Kind
-		n.cfg.Log.Info("node refuses requests", "node", n.Name(), "reason", failed.Err.Error(), "hint", failed.Hint)
+		logging.Warn(n.cfg.Log, "node refuses requests",
+			"node", n.Name(), "reason", failed.Err.Error(), "hint", failed.Hint)
 	}
 	switch {
 	case errors.Is(err, errUnexpectedReply),
@@ -182,7 +184,7 @@ func (n *Node) logRecovery(c *call, reply redlock.Reply) {
 	case reply.Outcome == redlock.Held && reply.PTTL == redlock.NoExpiry:
 		if n.loggedRefusal != neverExpires {
 			n.loggedRefusal = neverExpires
-			n.cfg.Log.Info("key on node never expires", "node", n.Name(), "key", c.req.Keys.Lock,
+			logging.Warn(n.cfg.Log, "key on node never expires", "node", n.Name(), "key", c.req.Keys.Lock,
 				"hint", "no Redlock client leaves such a key: find out what wrote it, and delete it if nothing holds the lock")
 		}
 	case n.loggedRefusal != "" && c.req.Op == redlock.OpTake:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -203,7 +204,7 @@ func (n *Node) isForbidden(err error) bool {
 		return false
 	}
 	n.logForbidden.Do(func() {
-		n.cfg.Log.Info("server forbids the subscription to release notices, so hand-overs are slow",
+		logging.Warn(n.cfg.Log, "server forbids the subscription to release notices, so hand-overs are slow",
 			"node", n.Name(), "reason", shownError{err}.Error(), "hint", hint)
 	})
 	return true

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -163,7 +164,7 @@ func (w *worker) logUnreachable(err error) {
 		return
 	}
 	w.loggedKind = kind
-	w.n.cfg.Log.Info("node is unreachable", "node", w.n.Name(), "reason", shownError{err}.Error(), "hint", hint)
+	logging.Warn(w.n.cfg.Log, "node is unreachable", "node", w.n.Name(), "reason", shownError{err}.Error(), "hint", hint)
 }
 
 // backoff returns how long to wait after that many failed attempts.

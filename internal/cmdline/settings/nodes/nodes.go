@@ -69,7 +69,7 @@ func (r *Settings) Complete(f *settings.Flags) (warnings []string, err error) {
 	}
 	if r.Nodes, err = ParseList(r.addresses); err != nil {
 		if wrong, ok := errors.AsType[*redisnode.AddressError](err); ok {
-			err = f.Reject("redis", wrong.Address, redisAllowed+" ("+wrong.Reason+")")
+			err = f.RejectBecause("redis", wrong.Address, wrong.Reason, redisAllowed)
 		}
 		return nil, err
 	}
