@@ -186,7 +186,7 @@ quorumDefaults:
       size: 1Gi
       # -- Empty: the cluster's default.
       storageClassName: ""
-    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. Give the quarantine and 14 s, in which sidecars find the new Pod. The chart uses at least 4 s more than the quarantine.
+    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. Set it to the quarantine plus 14 s, in which sidecars find the new Pod. The chart uses at least 4 s more than the quarantine.
     minReadySeconds: 45
     # -- Place the Redis Pods of a quorum on different Kubernetes nodes: `soft` (if possible) or `hard` (always).
     antiAffinity: soft

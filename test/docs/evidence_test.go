@@ -16,7 +16,8 @@ func TestEachFaultNamesExistingTests(t *testing.T) {
 }
 
 func TestEachThreatNamesExistingTests(t *testing.T) {
-	expectEvidence(t, "threats.txt", firstCells(read(t, root+"/docs/security.md"), "stolen or taken over"), 10)
+	page := read(t, root+"/docs/reference/threats.md")
+	expectEvidence(t, "threats.txt", firstCells(page, "stolen or taken over"), 10)
 }
 
 // expectEvidence expects that the list names at least one test for each row, and that each test

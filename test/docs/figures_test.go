@@ -45,7 +45,7 @@ func derivedFigures(l settings.Lease) []string {
 		"without a holder | " + quarantine,
 		"cannot reach the API server | " + seconds(3*l.RenewInterval),
 		"otherwise up to " + ttl,
-		"the grace period, or " + budget + " after a failure",
+		"the grace period, or less than " + budget + " after a failure",
 		"up to " + seconds(active) + " after it wakes",
 		"next renewal, at most " + seconds(l.RenewInterval+l.NodeTimeout),
 	}

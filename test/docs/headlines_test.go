@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,39 +33,29 @@ func (o outcome) String() string {
 	return fmt.Sprintf("%g s; %s requests failed", o.median(), o.failed)
 }
 
-// cell adds the name if the head of the README's column does not say it.
-func (o outcome) cell() string {
-	if strings.HasSuffix(o.name, "podlease") {
-		return o.String()
-	}
-	return fmt.Sprintf("%v (%s)", o, strings.TrimPrefix(o.name, "podlease, "))
-}
-
 // event is a group of the plot. Its first outcome is without podlease.
 type event struct {
 	title    string
 	outcomes []outcome
-	// headline puts the event into the README too.
-	headline bool
 }
 
 // events returns the measured events that the plot shows.
 func events(t *testing.T) []event {
 	t.Helper()
 	all := []event{
-		{"A worker's machine dies", deaths(t), true},
-		{"A server's machine dies (without podlease, all three replicas serve)", sideBySide(t, "machine-holder"), true},
-		{"Rollout of a worker (without podlease, two Pods overlap)", sideBySide(t, "stop-rollout"), true},
+		{"A worker's machine dies", deaths(t)},
+		{"A server's machine dies (without podlease, all three replicas serve)", sideBySide(t, "machine-holder")},
+		{"Rollout of a worker (without podlease, two Pods overlap)", sideBySide(t, "stop-rollout")},
 		{
 			"Rollout of a server with requests of 6 s (without podlease, both replicas serve)",
-			sideBySide(t, "forward-long-rollout"), true,
+			sideBySide(t, "forward-long-rollout"),
 		},
-		{"Eviction of a server's only Pod", sideBySide(t, "forward-evict-one"), false},
+		{"Eviction of a server's only Pod", sideBySide(t, "forward-evict-one")},
 		{
 			"A standby's machine dies (without podlease, one replica serves elsewhere)",
-			sideBySide(t, "machine-standby"), false,
+			sideBySide(t, "machine-standby"),
 		},
-		{"Release of a server that never listens", sideBySide(t, "trial-startup-probe"), false},
+		{"Release of a server that never listens", sideBySide(t, "trial-startup-probe")},
 	}
 	return slices.DeleteFunc(all, func(e event) bool { return len(e.outcomes) == 0 })
 }
@@ -137,21 +128,28 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 	expectGenerated(t, "docs/benchmarks/clients.svg", p.SVG())
 }
 
-// The README compares the first outcome of an event with the first one of podlease.
+// The README has only figures of workers: those of servers are measured without a mode.
 func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
-	const head = "| event | without podlease | with podlease |\n| --- | --- | --- |\n"
-	before, rest, found := strings.Cut(read(t, root+"/README.md"), head)
-	if !found {
-		t.Fatalf("README.md has no table that begins with\n%s", head)
+	median := map[string]float64{"rollout": sideBySide(t, "stop-rollout")[1].median()}
+	for _, o := range deaths(t) {
+		median[o.name] = o.median()
 	}
-	var rows strings.Builder
-	for _, e := range events(t) {
-		if ours := slices.IndexFunc(e.outcomes, withPodlease); e.headline && ours > 0 {
-			fmt.Fprintf(&rows, "| %s | %s | %s |\n", e.title, e.outcomes[0].cell(), e.outcomes[ours].cell())
+	readme := read(t, root+"/README.md")
+	for name, before := range map[string]string{
+		"one replica":         "| one replica | ",
+		"client-go's elector": "| two replicas with client-go's elector in your code | ",
+		"podlease, TTL 10 s":  "| two replicas with podlease | ",
+		"podlease, TTL 2 s":   "| the same with `podlease.io/ttl: 2s` | ",
+		"rollout":             "A rollout left a worker\n[",
+	} {
+		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s`)
+		value, measured := median[name]
+		if !measured || !figure.MatchString(readme) {
+			t.Fatalf("want a figure for %q in docs/performance.md, and one after %q in README.md", name, before)
 		}
+		readme = figure.ReplaceAllLiteralString(readme, fmt.Sprintf("%s%g s", before, value))
 	}
-	_, after, _ := strings.Cut(rest, "\n## ")
-	expectGenerated(t, "README.md", before+head+rows.String()+"\n## "+after)
+	expectGenerated(t, "README.md", readme)
 }
 
 func expectGenerated(t *testing.T, path, want string) {

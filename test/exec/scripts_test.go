@@ -165,7 +165,7 @@ var _ = Describe("A wrong password", func() {
 		).Replace(string(regexp.MustCompile(`/usr/local/bin/podlease exec .*a:6379,b:6379,c:6379.*`).Find(page)))
 		code, stdout, stderr, err := sidecartest.Program("sh").Run(ctx, credentials, "-c", line)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(stdout + stderr).To(MatchRegexp(`^podlease: .*password is wrong.*\n$`))
+		Expect(stdout + stderr).To(MatchRegexp(`^(.* level=warning .*\n)*podlease: .*password is wrong.*\n$`))
 		Expect(code).To(Equal(1))
 	}, SpecTimeout(behaviour.Timeout))
 

@@ -44,7 +44,7 @@ DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each oth
 
 | Pod | why | what works |
 | --- | --- | --- |
-| 'hostNetwork: true' | the whole node could reach the control port | 'hostPort', or ['podlease exec'](exec.md) |
+| 'hostNetwork: true' | the whole machine could reach the control port | 'hostPort', or ['podlease exec'](exec.md) |
 | Windows | the sidecar runs on Linux only | |
 | a static Pod | the kubelet ignores the webhook | [a sidecar that you write in the manifest](sidecar.md) |
 | a container named 'podlease' | the sidecar has this name | another name |

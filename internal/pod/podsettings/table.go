@@ -119,7 +119,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.OnDelete, Author: User, Builtin: annotations.Auto,
-		Meaning: "When the term of a [deleted Pod](../lifecycle.md#deleting-the-active-pod) ends.",
+		Meaning: "When the term of a [deleted Pod](hand-overs.md#on-delete) ends.",
 		Values: []string{
 			annotations.Auto, annotations.OnDeleteRetire, annotations.OnDeleteStepDown, annotations.OnDeleteDrain,
 		},
