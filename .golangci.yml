@@ -542,6 +542,7 @@ linters:
           files: ["**/internal/cli/adopt/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/podlease/podlease/internal/forwarder/spec$
             - github.com/podlease/podlease/internal/base/signals$
             - github.com/podlease/podlease/internal/cli/manifest$
             - github.com/podlease/podlease/internal/controller/injection$

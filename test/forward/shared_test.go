@@ -78,7 +78,7 @@ var _ = Describe("The app's own port", func() {
 	It("loses no connection outside a hand-over, and is free for each command", func() {
 		workload.SidecarArgs = append(workload.SidecarArgs, "--stop-budget=1s")
 		start(3)
-		seed := uint64(GinkgoRandomSeed()) //nolint:gosec // any number is a seed
+		seed := uint64(GinkgoRandomSeed())
 		random := rand.New(rand.NewPCG(seed, 0))
 		signal := func(sig syscall.Signal, processes ...interface{ Signal(os.Signal) error }) {
 			for _, p := range processes {
@@ -140,6 +140,15 @@ var _ = Describe("The app's own port", func() {
 		Eventually(commands[0].Output).Should(MatchRegexp("(?s)command exited.*starting the command"))
 		Eventually(visitNumber).WithArguments(pods[0]).Should(Equal(firstIP))
 		Expect(commands[1].Output()).NotTo(ContainSubstring("starting the command"))
+	})
+
+	It("stays open while a standby's sidecar restarts", func() {
+		start(2)
+		settle()
+		Expect(pods[1].Sidecar.Kill()).To(Succeed())
+		Expect(visitNumber(pods[1])).To(Equal(firstIP))
+		pods[1].StartSidecar()
+		Consistently(visitNumber, "500ms", "1ms").WithArguments(pods[1]).Should(Equal(firstIP))
 	})
 
 	It("answers again in a former holder whose sidecar is frozen", func() {

@@ -40,7 +40,8 @@ func (k *keeper) startCommand() *command {
 	k.commands = append(k.commands, c)
 	k.repairs = append(k.repairs, c.makeKillable)
 	w.starts++
-	if c.lease != nil && c.sidecar.lives() && c.sidecar.machine.Phase() == candidate.Active && c.lease.term == k.guard.start.Term {
+	if c.lease != nil && c.sidecar.lives() && c.sidecar.machine.Phase() == candidate.Active &&
+		c.lease.term == k.guard.start.Term {
 		k.judgePorts("the command starts")
 	}
 	k.note("the command starts: child %t, unkillable %t, its stop takes %v", c.child, c.unkillable, c.stopTakes)

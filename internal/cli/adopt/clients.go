@@ -181,7 +181,8 @@ func (p *planner) chooseForwards() {
 // forwarded returns the links that must lead to the forwarder.
 func (p *planner) forwarded() []link {
 	return slices.DeleteFunc(slices.Clone(p.clients), func(l link) bool {
-		return !l.forwardable() || slices.ContainsFunc(p.today.Routes, func(r podplan.Route) bool { return r.Listen == l.number })
+		isForwarder := func(r podplan.Route) bool { return r.Listen == l.number }
+		return !l.forwardable() || slices.ContainsFunc(p.today.Routes, isForwarder)
 	})
 }
 

@@ -66,7 +66,8 @@ func (o Outline) nameByNumber(name string) {
 		}
 	}
 	if o.App != nil {
-		o.App.Ports = append(o.App.Ports, corev1.ContainerPort{Name: name, ContainerPort: number, Protocol: corev1.ProtocolTCP})
+		o.App.Ports = append(o.App.Ports,
+			corev1.ContainerPort{Name: name, ContainerPort: number, Protocol: corev1.ProtocolTCP})
 	}
 }
 

@@ -56,7 +56,8 @@ func (o Outline) kubeletCalls(c *corev1.Container, number int32) bool {
 		}
 	}
 	own := slices.Contains(OwnContainers(o.Pod), c.Name)
-	return slices.ContainsFunc([]*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe}, func(p *corev1.Probe) bool {
+	probes := []*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe}
+	return slices.ContainsFunc(probes, func(p *corev1.Probe) bool {
 		if p == nil {
 			return false
 		}

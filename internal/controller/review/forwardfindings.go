@@ -75,7 +75,8 @@ func (w Workload) bypasses(c Cluster) (out []podplan.Finding) {
 	for _, r := range w.Routes {
 		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return w.leadsTo(s, r.Listen) })
 		for _, s := range services {
-			if r.Sharing != podplan.Shared && w.leadsTo(s, r.App) && (!isHeadless(s) || !served && s.Spec.Selector[c.roleLabel()] == "") {
+			if r.Sharing != podplan.Shared && w.leadsTo(s, r.App) &&
+				(!isHeadless(s) || !served && s.Spec.Selector[c.roleLabel()] == "") {
 				out = append(out, bypass(r, s)...)
 			}
 		}

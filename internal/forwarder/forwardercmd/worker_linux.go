@@ -25,7 +25,8 @@ const (
 // work runs the relay until ctx ends and its connections have ended.
 func work(ctx context.Context, o *options, log logr.Logger) error {
 	_ = os.WriteFile("/proc/self/comm", []byte(workerName), 0) // ps would show "exe"
-	if fit := connectionsThatFit(len(o.relay.Ports) + len(o.relay.SharedPorts)*len(o.relay.PodIPs)); fit < o.relay.MaxConnections {
+	ports := len(o.relay.Ports) + len(o.relay.SharedPorts)*len(o.relay.PodIPs)
+	if fit := connectionsThatFit(ports); fit < o.relay.MaxConnections {
 		o.relay.MaxConnections = fit
 		log.Info("--max-connections lowered: raise the limit of open files", "maxConnections", fit)
 	}

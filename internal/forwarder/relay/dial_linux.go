@@ -155,7 +155,7 @@ func (r *Relay) reroute(p *port, before, route routing.Route) {
 		r.requeue(c)
 	}
 	for c := range p.each(queued) {
-		if c.fromPeer && (!route.Target.Local() || route.Term != before.Term) {
+		if c.plain = false; c.fromPeer && (!route.Target.Local() || route.Term != before.Term) {
 			r.reject(c) // its standby tries again
 		}
 	}
