@@ -71,7 +71,7 @@ DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each oth
 ### on-loss
 
 - 'none': nothing happens to the containers.
-- 'restart': all containers restart, [also in a hand-over](../lifecycle.md#an-app-that-restarts). This
+- 'restart': all containers restart, [also in a hand-over](hand-overs.md#an-app-that-restarts). This
   needs Kubernetes 1.36 or later.
 - 'exit': the sidecar exits with code 42.
 - 'exec': the command of the app runs under 'podlease exec', and only while the Pod is active.
