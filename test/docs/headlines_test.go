@@ -55,7 +55,7 @@ func events(t *testing.T) []event {
 			"A standby's machine dies (without podlease, one replica serves elsewhere)",
 			sideBySide(t, "machine-standby"),
 		},
-		{"Release of a server that never listens", sideBySide(t, "trial-startup-probe")},
+		{"A new version of a server never listens", sideBySide(t, "trial-startup-probe")},
 	}
 	return slices.DeleteFunc(all, func(e event) bool { return len(e.outcomes) == 0 })
 }

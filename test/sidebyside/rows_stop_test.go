@@ -69,13 +69,13 @@ var _ = add(
 		outcome: restarts, want: noRestart, bound: newPod,
 	},
 	row{
-		name: "stop-hook-fills-grace", event: "deletion in the default mode; a `preStop` hook fills the grace period",
+		name: "stop-hook-fills-grace", event: "deletion with the sidecar alone; a `preStop` hook fills the grace period",
 		manifest: "stubborn.yaml", start: beginWhenSettled,
 		patches: []string{container("lifecycle: {preStop: {sleep: {seconds: 5}}}")},
 		do:      deleteHolder,
 	},
 	row{
-		name: "stop-forced", event: "forced deletion in the default mode; the app ignores SIGTERM",
+		name: "stop-forced", event: "forced deletion with the sidecar alone; the app ignores SIGTERM",
 		manifest: "stubborn.yaml", start: beginWhenSettled,
 		do: func(s *side) {
 			s.kubectl("delete", "pod", s.holder(), "--grace-period=0", "--force")
