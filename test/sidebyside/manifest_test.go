@@ -84,17 +84,21 @@ func removeKeys(node *yaml.Node, prefix string) {
 }
 
 // apply applies the row's manifest with the row's patches, and then with more patches.
-func (s *side) apply(more ...string) {
+func (s *side) apply(more ...string) { s.applyText(s.manifest(more...)) }
+
+func (s *side) manifest(more ...string) string {
 	file, err := os.ReadFile(filepath.Join("testdata", s.row.manifest))
 	s.Expect(err).NotTo(HaveOccurred())
 	manifest := strings.ReplaceAll(string(file), "/JOURNAL", s.journal.dir)
 	s.workload = findWorkload(s, manifest)
 	if s.withPodlease {
-		manifest = s.patched(manifest, slices.Concat(s.row.patches, more))
-	} else {
-		manifest = withoutPodlease(s, s.patched(manifest, slices.Concat(s.row.patches, s.row.controlPatches, more)))
+		return s.patched(manifest, slices.Concat(s.row.patches, more))
 	}
-	_, err = output(s.ctx, manifest, "kubectl", "apply", "--namespace", s.namespace, "--validate=strict", "--filename=-")
+	return withoutPodlease(s, s.patched(manifest, slices.Concat(s.row.patches, s.row.controlPatches, more)))
+}
+
+func (s *side) applyText(manifest string) {
+	_, err := output(s.ctx, manifest, "kubectl", "apply", "--namespace", s.namespace, "--validate=strict", "--filename=-")
 	s.Expect(err).NotTo(HaveOccurred())
 }
 

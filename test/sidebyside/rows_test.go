@@ -74,6 +74,7 @@ func TestRows(t *testing.T) {
 		t.Fatalf("%s shows the working tree: remove -update or -release", page)
 	}
 	cluster := prepareCluster(t)
+	t.Run("first-work", func(t *testing.T) { firstWork(t, cluster) })
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		t.Run(name, func(t *testing.T) { rows[name].run(t, cluster) })
 	}
