@@ -30,9 +30,9 @@ ENV PATH=/
 USER 65532:65532
 
 FROM build AS build-podlease-sidecar
-RUN go build -trimpath -ldflags "$LDFLAGS" -o /out/ ./cmd/podlease-sidecar ./cmd/podlease-forwarder
+RUN go build -trimpath -ldflags "$LDFLAGS" -o /out/ ./cmd/podlease-sidecar ./cmd/podlease-forwarder ./cmd/podlease-exec
 FROM base AS podlease-sidecar
-COPY --from=build-podlease-sidecar /out/podlease-sidecar /out/podlease-forwarder /
+COPY --from=build-podlease-sidecar /out/podlease-sidecar /out/podlease-forwarder /out/podlease-exec /
 ENTRYPOINT ["/podlease-sidecar"]
 
 FROM build AS build-podlease-controller
@@ -41,7 +41,7 @@ FROM base AS podlease-controller
 COPY --from=build-podlease-controller /out/podlease-controller /
 ENTRYPOINT ["/podlease-controller"]
 
-# An init container copies podlease-exec from this image into Pods.
+# An init container copies podlease-exec from this image into Pods, unless their sidecar does.
 FROM build AS build-podlease
 RUN go build -trimpath -ldflags "$LDFLAGS" -o /out/ ./cmd/podlease ./cmd/podlease-exec
 FROM base AS podlease

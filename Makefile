@@ -221,8 +221,9 @@ image: $(filter-out image-podlease-exec image-podlease-forwarder,$(PROGRAMS:%=im
 .PHONY: sample-image
 sample-image: image-sample-app ## Write a docker archive of the app in the tutorial and the recipes
 
-# The programs in the image of a program. An init container copies podlease-exec from the image podlease.
-programs_of = $(1) $(if $(filter podlease,$(1)),podlease-exec) $(if $(filter podlease-sidecar,$(1)),podlease-forwarder)
+# The programs in the image of a program. A Pod copies podlease-exec from one of two images.
+programs_of = $(1) $(if $(filter podlease podlease-sidecar,$(1)),podlease-exec) \
+  $(if $(filter podlease-sidecar,$(1)),podlease-forwarder)
 
 image-%: build/image
 	for program in $(call programs_of,$*); do \

@@ -11,7 +11,7 @@ import (
 // wantedContainers returns the init containers that the Pod needs, in the order of their start.
 func (i *injector) wantedContainers() []corev1.Container {
 	var wanted []corev1.Container
-	if i.Exec {
+	if i.Exec && !i.sidecarInstalls() {
 		wanted = append(wanted, i.install())
 	}
 	if i.Forwards() {

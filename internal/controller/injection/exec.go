@@ -10,9 +10,9 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// With on-loss: exec, an init container copies the program podlease-exec into a volume, and the
-// app's command runs under it. The app's image stays unchanged. An image volume would need a
-// Kubernetes version later than 1.30.
+// With on-loss: exec, the sidecar or an init container copies the program podlease-exec into a
+// volume, and the app's command runs under it. The app's image stays unchanged. An image volume would
+// need a Kubernetes version later than 1.30.
 const installer = "/podlease-exec"
 
 func (i *injector) install() corev1.Container {

@@ -55,10 +55,10 @@ func (i *injector) adaptToMesh(c *corev1.Container) {
 		c.SecurityContext.RunAsUser = new(i.redirect.user)
 	}
 	// The proxy starts only after the startup probe has passed, and that probe may need the proxy.
-	if s := c.StartupProbe; s != nil && i.redirect.ordinary {
+	if i.redirect.ordinary {
 		c.StartupProbe = nil
 		if c.LivenessProbe != nil {
-			c.LivenessProbe.InitialDelaySeconds = s.PeriodSeconds * s.FailureThreshold
+			c.LivenessProbe.InitialDelaySeconds = startSeconds
 		}
 	}
 	if c.Name != podview.ContainerName || i.redirect.proxy != istioProxy {

@@ -16,6 +16,8 @@ import (
 const (
 	urlVariable = "PODLEASE_URL"
 	program     = "/podlease-sidecar"
+	// startSeconds is how long the sidecar may need until it answers.
+	startSeconds = 60
 )
 
 // sidecar returns the container with all defaults of the API server, so that a second call changes
@@ -34,7 +36,7 @@ func (i *injector) sidecar() corev1.Container {
 		Resources:                i.resources(),
 		RestartPolicy:            &always,
 		VolumeMounts:             i.mounts(),
-		StartupProbe:             ownProbe("/livez", 1, 60),
+		StartupProbe:             ownProbe("/livez", 1, startSeconds),
 		ReadinessProbe:           i.readinessProbe(),
 		Lifecycle:                i.lifecycle(),
 		SecurityContext:          i.securityContext(),
@@ -47,6 +49,9 @@ func (i *injector) sidecar() corev1.Container {
 		// With restart rules, a liveness probe would hide a loss: a restart by the kubelet does not
 		// trigger the rules.
 		c.LivenessProbe = ownProbe("/livez", 10, 3)
+	}
+	if i.sidecarInstalls() {
+		startQuickly(&c)
 	}
 	return c
 }

@@ -54,6 +54,7 @@ type Config struct {
 	Kubeconfig        string
 	PodinfoDir        string
 	Injected          bool
+	InstallExec       string
 	RoleLabel         string
 	ReadinessGate     bool
 	Fencing           string
@@ -111,12 +112,20 @@ func newConfig() (*Config, *settings.Flags) {
 	c.addPodFlags(f)
 	c.addWorkloadFlags(f)
 	c.addForwardFlags(f)
-	f.String(&c.Listen, ":8484", settings.Flag{
-		Name: "listen", Usage: "the address of the read-only HTTP endpoints", Allowed: addressAllowed,
-	})
+	AddListen(f, &c.Listen)
 	AddControlListen(f, &c.ControlListen)
 	c.Logging.AddFlags(f)
 	return c, f
+}
+
+// StartLimit is how long a sidecar may need from its start until it answers.
+const StartLimit = time.Minute
+
+// AddListen adds the flag --listen.
+func AddListen(f *settings.Flags, address *string) {
+	f.String(address, ":8484", settings.Flag{
+		Name: "listen", Usage: "the address of the read-only HTTP endpoints", Allowed: addressAllowed,
+	})
 }
 
 var controlListenFlag = settings.Flag{
@@ -151,6 +160,10 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 	})
 	f.Bool(&c.Injected, false, settings.Flag{
 		Name: "injected", Usage: "the webhook has added the sidecar: pause if --podinfo-dir shows that the Pod is a copy",
+	})
+	f.String(&c.InstallExec, "", settings.Flag{
+		Name: "install-exec", Allowed: "a file's path",
+		Usage: "at the start, copy podlease-exec from the sidecar's directory to this path, unless that file exists",
 	})
 	f.String(&c.RoleLabel, annotations.Role, settings.Flag{
 		Name: "role-label", Usage: "the key of the Pod's role label", Allowed: labelAllowed,

@@ -55,7 +55,9 @@ func Run(ctx context.Context, opt *config.Config, build statusapi.Build, stderr 
 		metrics: statusapi.NewMetrics(build), detector: newLossDetector(opt.Lease.StopBudget),
 	}
 	s.metrics.CountDroppedLines(stderr.Dropped)
-	for _, step := range []func(context.Context) error{s.listen, s.openNodes, s.listenForForwarder, s.makeCandidate} {
+	for _, step := range []func(context.Context) error{
+		s.installExec, s.listen, s.openNodes, s.listenForForwarder, s.makeCandidate,
+	} {
 		if err := step(ctx); err != nil {
 			s.close()
 			return err

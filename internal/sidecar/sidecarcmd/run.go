@@ -36,9 +36,12 @@ func dispatch(
 	if len(args) > 0 && isSubcommand(args[0]) {
 		return askSidecar(ctx, args[0], args[1:], env, stdout)
 	}
+	if len(args) > 0 && args[0] == awaitCommand {
+		return await(ctx, args[1:], env, stdout)
+	}
 	if len(args) > 0 && args[0] != "" && args[0][0] != '-' {
 		return &settings.Error{Text: fmt.Sprintf("unknown command %q: want %s, or only flags; see --help",
-			args[0], strings.Join(subcommandNames(), ", "))}
+			args[0], strings.Join(append(subcommandNames(), awaitCommand), ", "))}
 	}
 	opt, err := config.Parse(args, env)
 	switch {
@@ -57,7 +60,7 @@ func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 func writeHelp(w io.Writer, flags *settings.Flags) {
 	fmt.Fprintf(w, `Usage: %[1]s --lock NAME --redis NODES [flags]
-       %[1]s drain|step-down|pause|resume|stopped [flags]
+       %[1]s drain|step-down|pause|resume|stopped|await [flags]
 
 Competes for the lease of one lock, and reports over HTTP whether it is active. The second
 form sends a request to the running sidecar; add --help for its flags.

@@ -1,0 +1,42 @@
+package injection
+
+import (
+	"regexp"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// The kubelet starts init containers one after the other. It notices the start or the exit of one,
+// and runs a startup probe, only once a second. But it goes on as soon as a postStart hook has ended.
+
+// sidecarInstalls reports whether the sidecar copies podlease exec, so that the Pod needs no
+// installer. That takes two images of the controller's release, which have the same podlease exec.
+// Another sidecar image may be older, and another tool image is the user's choice.
+func (i *injector) sidecarInstalls() bool {
+	tool, toolIsOwn := i.settings.ownRepository(i.settings.ToolImage)
+	sidecar, sidecarIsOwn := i.settings.ownRepository(i.settings.Image)
+	return i.Exec && toolIsOwn && sidecarIsOwn && sidecar == tool+"-sidecar"
+}
+
+// checksumSuffix is what make install adds to a tag.
+var checksumSuffix = regexp.MustCompile(`-[0-9a-f]{12}$`)
+
+// ownRepository returns the repository of an image whose tag is the controller's version.
+func (s Settings) ownRepository(image string) (repository string, ok bool) {
+	if repository, ok = strings.CutSuffix(image, ":"+s.Version); ok {
+		return repository, true
+	}
+	return strings.CutSuffix(checksumSuffix.ReplaceAllString(image, ""), ":"+s.Version)
+}
+
+// startQuickly makes the sidecar copy podlease exec, and replaces its startup probe with a hook. The
+// app still starts only after the sidecar answers, and not if the sidecar exits for ineligible nodes.
+func startQuickly(sidecar *corev1.Container) {
+	sidecar.Args = append(sidecar.Args, "--install-exec="+podview.ToolPath)
+	sidecar.VolumeMounts = append(sidecar.VolumeMounts, corev1.VolumeMount{Name: toolVolume, MountPath: podview.ToolDir})
+	sidecar.StartupProbe = nil
+	sidecar.Lifecycle.PostStart = &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: []string{program, "await"}}}
+}
