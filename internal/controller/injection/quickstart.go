@@ -32,8 +32,9 @@ func (s Settings) ownRepository(image string) (repository string, ok bool) {
 	return strings.CutSuffix(checksumSuffix.ReplaceAllString(image, ""), ":"+s.Version)
 }
 
-// startQuickly makes the sidecar copy podlease exec, and replaces its startup probe with a hook. The
-// app still starts only after the sidecar answers, and not if the sidecar exits for ineligible nodes.
+// startQuickly makes the sidecar copy podlease exec, and replaces its startup probe with a hook. After
+// a failed hook, a busy kubelet may still start the app's container. So this is only for podlease exec,
+// which starts no command without a permit.
 func startQuickly(sidecar *corev1.Container) {
 	sidecar.Args = append(sidecar.Args, "--install-exec="+podview.ToolPath)
 	sidecar.VolumeMounts = append(sidecar.VolumeMounts, corev1.VolumeMount{Name: toolVolume, MountPath: podview.ToolDir})
