@@ -18,6 +18,7 @@ var starts = flag.Int("starts", 7, "how often first-work starts each app")
 // firstWork reports the time from the apply of one replica to its first work. One start says little,
 // because the kubelet acts once a second. So the control and the modes take turns, several times.
 func firstWork(t *testing.T, cluster testCluster) {
+	NewWithT(t).Expect(*starts).To(BeNumerically(">", 0), "-starts must be at least 1")
 	shared := &pair{t: t, ctx: t.Context()}
 	var sides []*side
 	for _, mode := range []string{"control", "worker", "server"} {

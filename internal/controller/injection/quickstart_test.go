@@ -64,7 +64,9 @@ func TestWhatTheAppWaitsFor(t *testing.T) {
 			}
 			sidecar := podview.Named(p.Spec.InitContainers, podview.ContainerName)
 			copies := slices.Contains(sidecar.Args, "--install-exec="+podview.ToolPath)
-			writes := slices.Contains(sidecar.VolumeMounts, corev1.VolumeMount{Name: "podlease-tool", MountPath: podview.ToolDir})
+			writes := slices.ContainsFunc(sidecar.VolumeMounts, func(m corev1.VolumeMount) bool {
+				return m.MountPath == podview.ToolDir && !m.ReadOnly
+			})
 			if want := strings.HasSuffix(c.want, quick); copies != want || writes != want {
 				t.Errorf("the sidecar copies podlease exec: %v, and may write it: %v, want %v", copies, writes, want)
 			}
