@@ -64,12 +64,13 @@ var _ = Describe("The start of a Pod", func() {
 
 	It("stops if the sidecar cannot copy podlease exec, unless the copy exists", func(ctx SpecContext) {
 		image, flag := inImage(), "--install-exec="+copied
-		code, _, stderr, err := image.Run(ctx, nil, "--lock=orders", "--publish=none", "--redis="+options.Redis[0], flag)
+		code, _, stderr, err := image.Run(ctx, nil, "--lock=orders", "--publish=none", "--redis="+options.Redis[0],
+			"--require-command", flag)
 		Expect(code, err).To(Equal(1))
 		Expect(stderr).To(And(ContainSubstring("--install-exec"), ContainSubstring(copied)))
 
 		Expect(os.WriteFile(copied, nil, 0o600)).To(Succeed())
-		options.Args = []string{flag}
+		options.Args = []string{flag, "--require-command"}
 		image.Start(GinkgoTB(), options)
 		Eventually(await(ctx, options.Addr)).Should(Receive(BeZero()))
 	}, SpecTimeout(behaviour.Timeout))

@@ -163,7 +163,7 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 	})
 	f.String(&c.InstallExec, "", settings.Flag{
 		Name: "install-exec", Allowed: "a file's path",
-		Usage: "at the start, copy podlease-exec from the sidecar's directory to this path, unless that file exists",
+		Usage: "with --require-command: copy podlease-exec from the sidecar's directory to this path, unless it exists",
 	})
 	f.String(&c.RoleLabel, annotations.Role, settings.Flag{
 		Name: "role-label", Usage: "the key of the Pod's role label", Allowed: labelAllowed,
@@ -337,6 +337,8 @@ func (c *Config) checkWorkload(f *settings.Flags) error {
 	switch {
 	case c.OrdersFile != "" && !c.RestartsApp:
 		return f.Reject("orders-file", c.OrdersFile, "--restarts-app as well")
+	case c.InstallExec != "" && !c.RequireCommand:
+		return f.Reject("install-exec", c.InstallExec, "--require-command as well")
 	case c.RequireCommand && c.AppHealth != "":
 		return f.Reject("require-command", "true",
 			"only one of --require-command and --app-health, because under podlease exec a standby's app does not run")
