@@ -129,7 +129,7 @@ sidecar:
 
 tool:
   image:
-    # -- Image with the program podlease, for Pods with `podlease.io/on-loss: exec` and for `helm test`.
+    # -- Image with the program podlease, for `helm test`. Pods with `podlease.io/on-loss: exec` use it if its source or version differs from that of `sidecar.image` and the controller.
     repository: ghcr.io/podlease/podlease
     # -- Default: the chart's appVersion.
     tag: ""
