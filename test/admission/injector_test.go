@@ -97,8 +97,8 @@ var _ = Describe("A Pod with a second injector", func() {
 			for _, c := range stored.Spec.InitContainers {
 				names = append(names, c.Name)
 			}
-			Expect(names).To(ConsistOf("mesh-init", "mesh-validate", "podlease-install", "podlease"))
-			Expect(names[3]).To(Equal("podlease"))
+			Expect(names).To(ConsistOf("mesh-init", "mesh-validate", "podlease"))
+			Expect(names[2]).To(Equal("podlease"))
 			for _, c := range stored.Spec.Containers {
 				Expect(c.Env).To(ContainElements(HaveField("Name", "MESH"), HaveField("Name", "PODLEASE_URL")))
 			}
