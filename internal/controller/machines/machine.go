@@ -26,8 +26,8 @@ type Machine struct {
 	// Silent means that the kubelet does not report. The Pod's status is out of date, and no annotation
 	// reaches its sidecar.
 	Silent bool
-	// GivenUp is when Kubernetes counts as having given the Pod up, unless the kubelet reports before.
-	// It is zero if nothing points to that.
+	// GivenUp is a time after which Kubernetes counts as having given the Pod up, unless the kubelet
+	// reports before. It is zero if nothing points to that.
 	GivenUp time.Time
 	// LastSilence is the latest one that has ended.
 	LastSilence Silence
@@ -51,7 +51,7 @@ func machineOf(pod *corev1.Pod, last heartbeat, now time.Time) Machine {
 	m := Machine{Silent: machine.missing() || stranded, LastSilence: last.silence}
 	switch {
 	case machine == lost, machine == silent && (pod.DeletionTimestamp != nil || stranded && !marked(pod)):
-		m.GivenUp = now
+		m.GivenUp = last.at // in the past of each caller, whenever it has read its clock
 	case machine == silent: // Kubernetes leaves no trace on a Pod that was unready before
 		m.GivenUp = last.at.Add(2 * last.duration)
 	case stranded:

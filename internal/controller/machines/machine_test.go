@@ -12,7 +12,8 @@ import (
 
 func TestWhenAPodIsGivenUp(t *testing.T) {
 	now := time.Now()
-	beat := func(ago time.Duration) heartbeat { return heartbeat{at: now.Add(-ago), duration: 40 * time.Second} }
+	ago := func(seconds int) time.Time { return now.Add(-time.Duration(seconds) * time.Second) }
+	beat := func(age time.Duration) heartbeat { return heartbeat{at: now.Add(-age), duration: 40 * time.Second} }
 	pod := func(ready corev1.ConditionStatus, reason string) *corev1.Pod {
 		return &corev1.Pod{Status: corev1.PodStatus{
 			ContainerStatuses: []corev1.ContainerStatus{{Name: "app"}},
@@ -22,6 +23,8 @@ func TestWhenAPodIsGivenUp(t *testing.T) {
 		}}
 	}
 	ready, stranded := pod(corev1.ConditionTrue, ""), pod(corev1.ConditionFalse, "")
+	unready := pod(corev1.ConditionFalse, "ContainersNotReady")
+	marked := pod(corev1.ConditionFalse, annotations.MachineSilent)
 	evicted := ready.DeepCopy()
 	evicted.DeletionTimestamp = &metav1.Time{Time: now}
 	afterOutage := beat(5 * time.Minute)
@@ -34,10 +37,10 @@ func TestWhenAPodIsGivenUp(t *testing.T) {
 		"a machine that lives":          {ready, beat(time.Second), time.Time{}},
 		"a deletion there":              {evicted, beat(time.Second), time.Time{}},
 		"a kubelet that restarts":       {ready, beat(20 * time.Second), now.Add(time.Minute)},
-		"the controller's own mark":     {pod(corev1.ConditionFalse, annotations.MachineSilent), beat(20 * time.Second), now.Add(time.Minute)},
-		"a deletion without a kubelet":  {evicted, beat(20 * time.Second), now},
-		"a node that is not Ready":      {stranded, beat(50 * time.Second), now},
-		"a Pod that was never Ready":    {pod(corev1.ConditionFalse, "ContainersNotReady"), beat(81 * time.Second), now},
+		"the controller's own mark":     {marked, beat(20 * time.Second), now.Add(time.Minute)},
+		"a deletion without a kubelet":  {evicted, beat(20 * time.Second), ago(20)},
+		"a node that is not Ready":      {stranded, beat(50 * time.Second), ago(50)},
+		"a Pod that was never Ready":    {unready, beat(81 * time.Second), ago(81)},
 		"a kubelet without its runtime": {stranded, beat(time.Second), now.Add(restoreTime)},
 		"an outage of the API server":   {stranded, afterOutage, now.Add(restoreTime)},
 	} {

@@ -259,7 +259,8 @@ var table = []Key{
 	{Name: annotations.WaitedFor, Author: Podlease, Meaning: "The Pod that this one last saw as the holder."},
 	{
 		Name: annotations.Relieve, Author: Podlease,
-		Meaning: "The holder that [Kubernetes has given up](../internals/controller.md#holders-that-kubernetes-has-given-up).",
+		Meaning: "The holder that " +
+			"[Kubernetes has given up](../internals/controller.md#holders-that-kubernetes-has-given-up).",
 	},
 	{
 		Name: annotations.Reason, Author: Podlease,
