@@ -42,13 +42,13 @@ func (p *planner) patchBack(t target, patch Tree) string {
 }
 
 // helmCheck is for the annotations. A chart ignores a value that it does not know, and standbys
-// without podlease would all work.
+// without podlease would all work. Without head, the output would have the phrase in this very note.
 func (p *planner) helmCheck() string {
 	release := cmp.Or(p.Workload.GetAnnotations()[releaseName], p.Workload.GetLabels()["app.kubernetes.io/instance"])
 	render := shell("helm", "template", cmp.Or(release, "RELEASE"), "CHART",
 		"--namespace", cmp.Or(p.Namespace, "NAMESPACE"), "--values", "VALUES")
 	note := fmt.Sprintf("find the chart's value for the annotations of these Pods, and add no replica yet. Upgrade only "+
-		"if `%s | podlease adopt -f - %s` says %q.", render, p.workload(), alreadyUses)
+		"if `%s | podlease adopt -f - %s | head -n 3` says %q.", render, p.workload(), alreadyUses)
 	if shapeOf(p.future[p.workload()]).recreates() {
 		note += " The chart must render the strategy Recreate, or none."
 	}

@@ -164,6 +164,6 @@ func (p *planner) suggestToleration() {
 	}
 	p.warn("Kubernetes replaces the Pod of a dead machine after about six minutes: for one minute, tolerate %s and %s "+
 		"with tolerationSeconds: 10. podlease keeps the old app from working on, but the new Pod lacks the data in an "+
-		"emptyDir or on the old machine. Remove these tolerations before the way back",
+		"emptyDir or on the old machine. Remove these tolerations if you go back",
 		corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady)
 }
