@@ -166,7 +166,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Forward, Author: User, Default: "–",
-		Meaning: "The [TCP ports](../traffic.md#ports) whose connections reach the active Pod's app.",
+		Meaning: "The [TCP ports](forwarder.md#ports) whose connections reach the active Pod's app.",
 		Allowed: "up to 16 of `NAME`, `NAME:PORT` or `NAME:PORT:PEER`, separated by commas; numbers from `1024` to `32767`",
 		check:   checkForward, maxLength: 512,
 	},
