@@ -147,7 +147,7 @@ func withNodes(err error, nodes []error) error {
 	for _, failure := range nodes {
 		if node, ok := errors.AsType[*NodeError](failure); ok && node.Hint != "" {
 			if given[node.Hint] {
-				failure = withoutHint{node}
+				failure = hintlessError{node}
 			}
 			given[node.Hint] = true
 		}
@@ -156,9 +156,11 @@ func withNodes(err error, nodes []error) error {
 	return err
 }
 
-// withoutHint leaves a node's hint out of the text. errors.As still finds the whole error.
-type withoutHint struct{ node *NodeError }
+// hintlessError leaves a node's hint out of the text. errors.As still finds the whole error.
+type hintlessError struct{ node *NodeError }
 
-func (e withoutHint) Error() string { return (&NodeError{Node: e.node.Node, Err: e.node.Err}).Error() }
+func (e hintlessError) Error() string {
+	return (&NodeError{Node: e.node.Node, Err: e.node.Err}).Error()
+}
 
-func (e withoutHint) Unwrap() error { return e.node }
+func (e hintlessError) Unwrap() error { return e.node }

@@ -17,7 +17,7 @@ func TestThePageOnMonitoringHasEachAlertOfTheChart(t *testing.T) {
 			_, rest, _ := strings.Cut(values, " "+key+": ")
 			after, _, _ = strings.Cut(rest, "\n")
 		}
-		row := fmt.Sprintf("| [`%s`](runbook.md#%s) | %s | %s | ", name, section, severity, after)
+		row := fmt.Sprintf("| [%#q](runbook.md#%s) | %s | %s | ", name, section, severity, after)
 		if !strings.Contains(page, row) {
 			t.Errorf("docs/monitoring.md has no row that begins with %s", row)
 		}
