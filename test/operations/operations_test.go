@@ -55,7 +55,8 @@ func (r *run) lasting(name string, begin, end []string) func() {
 }
 
 func (r *run) cordon(machine string) (end func()) {
-	return r.lasting("cordon of "+machine, []string{"kubectl", "cordon", machine}, []string{"kubectl", "uncordon", machine})
+	return r.lasting("cordon of "+machine,
+		[]string{"kubectl", "cordon", machine}, []string{"kubectl", "uncordon", machine})
 }
 
 // drain gives up after the limit, because a budget may refuse, and a machine may be dead.
@@ -69,7 +70,8 @@ func (r *run) drain(machine string, limit time.Duration) error {
 
 func (r *run) stopAPIServer() (end func()) {
 	r.helm.Lock()
-	start := r.lasting("outage of the API server", []string{script, "apiserver", "stop"}, []string{script, "apiserver", "start"})
+	start := r.lasting("outage of the API server",
+		[]string{script, "apiserver", "stop"}, []string{script, "apiserver", "start"})
 	return func() {
 		start()
 		r.helm.Unlock()

@@ -85,7 +85,7 @@ func (c *cluster) start(t *testing.T, workloads ...workload) *run {
 
 // newJournal returns the folder of the journal. All machines share the files of this one.
 func (r *run) newJournal() string {
-	dir, err := os.MkdirTemp("", "journal") //nolint:usetesting // the Pods stay after the test
+	dir, err := os.MkdirTemp("", "journal") // t.TempDir fails if a Pod still writes
 	r.Expect(err).NotTo(HaveOccurred())
 	journal, err := os.Create(filepath.Join(dir, "log"))
 	r.Expect(err).NotTo(HaveOccurred())
@@ -145,7 +145,8 @@ func (r *run) unrecovered() string {
 		if !w.Cron && longestGap(r.seen.work(w), recently).length() > steady/2 {
 			return w.Name + " does not work"
 		}
-		if w.Selector != "" && (r.lastFailure(w) > recently.from || longestGap(r.seen.answers(w), recently).length() > steady/2) {
+		silence := longestGap(r.seen.answers(w), recently).length()
+		if w.Selector != "" && (r.lastFailure(w) > recently.from || silence > steady/2) {
 			return "requests to " + w.Name + " fail"
 		}
 	}

@@ -103,7 +103,8 @@ func deadGatedHolder(r *run, w workload) {
 
 func holderWithoutKubelet(r *run, w workload) {
 	holder, _ := r.holderAndStandby(w)
-	r.expectGap(r.seen.answers, w, r.during(90*time.Second, r.breakMachine(holder.Spec.NodeName, noKubelet)), 30*time.Second)
+	end := r.breakMachine(holder.Spec.NodeName, noKubelet)
+	r.expectGap(r.seen.answers, w, r.during(90*time.Second, end), 30*time.Second)
 }
 
 func holderWithoutObject(r *run, w workload) {

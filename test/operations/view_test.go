@@ -102,7 +102,9 @@ func (v view) healthy(pods []corev1.Pod, kubelet bool) int {
 		f := v.broken[p.Spec.NodeName]
 		return !v.reachable[p.Name] || p.DeletionTimestamp != nil || f.cutsOff() || kubelet && f != "" ||
 			p.Status.Phase != corev1.PodRunning ||
-			slices.ContainsFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Running == nil })
+			slices.ContainsFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+				return s.State.Running == nil
+			})
 	}))
 }
 
@@ -156,8 +158,9 @@ func (v view) unrecovered() string {
 		}
 	}
 	for _, job := range v.jobs {
+		failed := func(c batchv1.JobCondition) bool { return c.Type == batchv1.JobFailed }
 		if age := time.Since(job.CreationTimestamp.Time); job.Status.CompletionTime == nil && age > time.Minute &&
-			!slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool { return c.Type == batchv1.JobFailed }) {
+			!slices.ContainsFunc(job.Status.Conditions, failed) {
 			return "the Job " + job.Name + " has not ended"
 		}
 	}
@@ -169,7 +172,8 @@ func (v view) fragile() string {
 	const quarantine = 31 * time.Second
 	on, revisions := map[string]bool{}, map[string]bool{}
 	for _, p := range v.redis() {
-		if v.healthy([]corev1.Pod{p}, true) == 1 && time.Since(p.Status.ContainerStatuses[0].State.Running.StartedAt.Time) > quarantine {
+		if v.healthy([]corev1.Pod{p}, true) == 1 &&
+			time.Since(p.Status.ContainerStatuses[0].State.Running.StartedAt.Time) > quarantine {
 			on[p.Spec.NodeName], revisions[p.Labels[appsv1.ControllerRevisionHashLabelKey]] = true, true
 		}
 	}

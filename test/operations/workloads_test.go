@@ -26,8 +26,9 @@ var (
 		Selector: "app: server"}
 	gated = workload{Name: "gated", Command: "work", Gated: true, Selector: "app: gated",
 		Annotations: "podlease.io/mode: worker, podlease.io/readiness: active"}
-	asker   = workload{Name: "asker", Command: "ask", Annotations: "podlease.io/mode: ask"}
-	cron    = workload{Name: "cron", Command: "job", Annotations: "podlease.io/mode: cron, podlease.io/lock: NAMESPACE/cron", Cron: true}
+	asker = workload{Name: "asker", Command: "ask", Annotations: "podlease.io/mode: ask"}
+	cron  = workload{Name: "cron", Command: "job", Cron: true,
+		Annotations: "podlease.io/mode: cron, podlease.io/lock: NAMESPACE/cron"}
 	control = workload{Name: "control", Command: "work", Selector: "app: control"}
 )
 

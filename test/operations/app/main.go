@@ -9,7 +9,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"log"
 	"net/http"
 	"os"
 	"os/signal"
@@ -27,8 +26,13 @@ const (
 
 func main() {
 	if err := run(os.Args[1]); err != nil {
-		log.Fatal(err)
+		fail(err)
 	}
+}
+
+func fail(err error) {
+	fmt.Fprintln(os.Stderr, err)
+	os.Exit(1)
 }
 
 func run(kind string) error {
@@ -40,7 +44,7 @@ func run(kind string) error {
 	}
 	server := http.Server{Addr: ":8080", ReadHeaderTimeout: time.Second,
 		Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
-	go func() { log.Fatal(server.ListenAndServe()) }()
+	go func() { fail(server.ListenAndServe()) }()
 
 	// A writer is a Pod during one unbroken time of work.
 	for began := boottime.Now(); ctx.Err() == nil; time.Sleep(step) {
