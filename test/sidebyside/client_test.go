@@ -26,7 +26,7 @@ type client struct {
 // request fails unless its whole answer arrives within 15 s, with status 200.
 func get(path string) *client {
 	return &client{200 * time.Millisecond, 15 * time.Second, func(ctx context.Context, s *side) error {
-		return s.get(ctx, path)
+		return s.send(ctx, http.MethodGet, path, "")
 	}}
 }
 
@@ -47,8 +47,8 @@ func (s *side) dial(ctx context.Context) (net.Conn, error) {
 	return netns.Dialer(netns.OfNode(safeNode), s.address)(ctx)
 }
 
-func (s *side) get(ctx context.Context, path string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.address+path, nil)
+func (s *side) send(ctx context.Context, method, path, body string) error {
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+s.address+path, strings.NewReader(body))
 	if err != nil {
 		return err
 	}

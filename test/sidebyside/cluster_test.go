@@ -19,8 +19,9 @@ import (
 
 const (
 	clusterScript = "../cluster/cluster"
-	// appsImage has BusyBox, Python, Celery, Gunicorn, nginx, Apache, php-fpm and PostgreSQL, and no
-	// entrypoint. The tags 1, sigint, sigquit and sigwinch differ only in their STOPSIGNAL.
+	// appsImage has BusyBox, Python, gRPC, Celery, Gunicorn, nginx, Apache, php-fpm, PostgreSQL, Mosquitto, etcd,
+	// Prometheus and its Pushgateway, and no entrypoint. The tags 1, sigint, sigquit and sigwinch
+	// differ only in their STOPSIGNAL.
 	appsImage = "localhost/debian-apps:1"
 	// safeNode runs the clients, DNS, the controller and the Redis nodes. No row may disturb it.
 	safeNode = "node1"
@@ -57,7 +58,8 @@ type installer struct {
 
 func prepareCluster(t *testing.T) testCluster {
 	i := installer{NewWithT(t), t.Context()}
-	root := i.run("../../hack/examples-root", "apache2-bin", "gunicorn", "php-fpm", "postgresql")
+	root := i.run("../../hack/examples-root", "apache2-bin", "etcd-client", "etcd-server", "gunicorn", "php-fpm",
+		"postgresql", "prometheus", "prometheus-pushgateway", "python3-grpcio")
 	if i.noted("apps") != root {
 		i.run("env", "STOP_SIGNALS=SIGINT,SIGQUIT,SIGWINCH", clusterScript, "image", appsImage, root)
 		i.run(clusterScript, "redis-image")

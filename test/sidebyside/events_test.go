@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	. "github.com/onsi/gomega"
@@ -109,13 +110,16 @@ func (s *side) disconnect(node string) {
 	s.Expect(s.row.alone).To(BeTrue(), "a row that disconnects a node must run alone")
 	s.Expect(node).NotTo(Equal(safeNode))
 	s.once(func() {
-		s.pair.t.Cleanup(func() {
-			i := installer{NewWithT(s.pair.t), context.WithoutCancel(s.ctx)}
-			i.run(clusterScript, "heal", node)
-			i.run("kubectl", "wait", "--for=condition=Ready", "node/"+node, fmt.Sprint("--timeout=", timeout))
-		})
+		s.pair.t.Cleanup(func() { reconnect(s.pair.t, node) })
 		s.run(clusterScript, "partition", node)
 	})
+}
+
+// reconnect also works after a failure.
+func reconnect(t *testing.T, node string) {
+	i := installer{NewWithT(t), context.WithoutCancel(t.Context())}
+	i.run(clusterScript, "heal", node)
+	i.run("kubectl", "wait", "--for=condition=Ready", "node/"+node, fmt.Sprint("--timeout=", timeout))
 }
 
 // duringJob causes an event while the worker is busy with a job of this length.

@@ -89,6 +89,13 @@ func longestOverlap(spans map[string]span) (overlap time.Duration) {
 
 type comparison struct{ control, podlease result }
 
+func (c *comparison) of(s *side) *result {
+	if s.withPodlease {
+		return &c.podlease
+	}
+	return &c.control
+}
+
 // bound is how much worse than its control podlease may be in a row.
 type bound struct {
 	jobs     int           // fewer finished jobs

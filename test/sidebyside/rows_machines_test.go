@@ -36,16 +36,19 @@ var _ = add(
 func holderOn(node string) func(*side) {
 	return func(s *side) {
 		s.rolledOut()
-		if !s.withPodlease {
-			return
+		if s.withPodlease {
+			s.moveRoleTo(node)
 		}
-		if pod := s.podFields(".metadata.name", "--field-selector=spec.nodeName="+node)[0]; s.holder() != pod {
-			s.Eventually(func() (string, error) { // the tool refuses until the standby's app listens
-				return output(s.ctx, "", s.cluster.tool,
-					"step-down", s.workload.Metadata.Name, "--namespace", s.namespace, "--to", pod)
-			}).WithTimeout(timeout).WithPolling(poll).ShouldNot(BeEmpty())
-			s.Expect(s.holder()).To(Equal(pod))
-		}
+	}
+}
+
+func (s *side) moveRoleTo(node string) {
+	if pod := s.podFields(".metadata.name", "--field-selector=spec.nodeName="+node)[0]; s.holder() != pod {
+		s.Eventually(func() (string, error) { // the tool refuses until the standby's app listens
+			return output(s.ctx, "", s.cluster.tool,
+				"step-down", s.workload.Metadata.Name, "--namespace", s.namespace, "--to", pod)
+		}).WithTimeout(timeout).WithPolling(poll).ShouldNot(BeEmpty())
+		s.Expect(s.holder()).To(Equal(pod))
 	}
 }
 

@@ -1,7 +1,8 @@
 // Package sidebyside_test runs the same manifest with and without podlease on a real cluster. It
 // compares what clients got and what workers wrote during an event. Run it with hack/side-by-side.
 //
-// Each file rows_TOPIC_test.go adds rows to the table.
+// Each file rows_TOPIC_test.go adds rows to the table. charts_test.go has longer rows, in which
+// a Helm chart passes through several events.
 package sidebyside_test
 
 import (
@@ -12,6 +13,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	. "github.com/onsi/gomega"
 )
 
 var (
@@ -78,6 +81,7 @@ func TestRows(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		t.Run(name, func(t *testing.T) { rows[name].run(t, cluster) })
 	}
+	runCharts(t, cluster)
 }
 
 func (r row) run(t *testing.T, cluster testCluster) {
@@ -87,22 +91,32 @@ func (r row) run(t *testing.T, cluster testCluster) {
 	if !r.alone {
 		t.Parallel()
 	}
+	var got comparison
+	r.onBothSides(t, cluster, func(s *side) { *got.of(s) = s.measure() }, func() { r.judge(t, got) })
+}
+
+// onBothSides runs both sides at once, each in a new namespace. If none fails, it calls judge.
+func (r row) onBothSides(t *testing.T, cluster testCluster, run func(*side), judge func()) {
 	ctx, abort := context.WithCancel(t.Context())
 	defer abort()
 	shared := &pair{t: t, ctx: ctx, meeting: make(chan struct{})}
 	control, podlease := newSide(shared, cluster, r, false), newSide(shared, cluster, r, true)
-	var got comparison
 	var both sync.WaitGroup
-	for s, into := range map[*side]*result{control: &got.control, podlease: &got.podlease} {
+	for _, s := range []*side{control, podlease} {
 		both.Go(func() {
-			if !t.Run(s.name, func(t *testing.T) { *into = s.measure(t) }) {
+			passed := t.Run(s.name, func(t *testing.T) {
+				s.t, s.Gomega = t, NewWithT(t)
+				s.kubectl("create", "namespace", s.namespace)
+				run(s)
+			})
+			if !passed {
 				abort()
 			}
 		})
 	}
 	both.Wait()
 	if !t.Failed() {
-		r.judge(t, got)
+		judge()
 	}
 	if t.Failed() || *verbose {
 		t.Logf("the control:\n%s\nwith podlease:\n%s", control.evidence(), podlease.evidence())

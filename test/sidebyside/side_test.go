@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +47,7 @@ type side struct {
 	workload     workload
 	journal      journal
 	requests     requestLog
+	channel      *http.Transport // for gRPC
 	// address is the IP address and port of the Service, if the row has a client.
 	address string
 	// began is the start of the event, and oldPods has the UIDs of the Pods at that time.
@@ -59,7 +61,7 @@ func newSide(p *pair, cluster testCluster, r row, withPodlease bool) *side {
 		s.name = "podlease"
 	}
 	s.namespace = fmt.Sprintf("%s-%s-%04x", r.name, s.name, rand.N(1<<16))
-	s.journal = newJournal(p.t)
+	s.journal, s.channel = newJournal(p.t), s.newChannel()
 	p.t.Cleanup(func() {
 		// Without a grace period, the Pods leave the processor to the next row.
 		_, _ = s.inspect("delete", "namespace", s.namespace, "--wait=false")
@@ -69,13 +71,10 @@ func newSide(p *pair, cluster testCluster, r row, withPodlease bool) *side {
 }
 
 // measure deploys the app, causes the event, and returns what the app got done.
-func (s *side) measure(t *testing.T) result {
-	s.t, s.Gomega = t, NewWithT(t)
-	s.kubectl("create", "namespace", s.namespace)
+func (s *side) measure() result {
 	s.apply()
 	if s.row.client != nil {
-		s.address = s.kubectl("get", "service", s.workload.Metadata.Name,
-			"--output=jsonpath={.spec.clusterIP}:{.spec.ports[0].port}")
+		s.findService()
 	}
 	if s.row.start != nil {
 		s.row.start(s)
@@ -98,6 +97,11 @@ func (s *side) measure(t *testing.T) result {
 		got.outcome = s.row.outcome(s)
 	}
 	return got
+}
+
+func (s *side) findService() {
+	s.address = s.kubectl("get", "service", s.workload.Metadata.Name,
+		"--output=jsonpath={.spec.clusterIP}:{.spec.ports[0].port}")
 }
 
 // worksWithin waits until the app has worked for the time steady, and reports whether it has.

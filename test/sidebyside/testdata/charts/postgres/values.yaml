@@ -1,0 +1,3 @@
+replicaCount: 1
+version: 1
+strategy: {type: Recreate}

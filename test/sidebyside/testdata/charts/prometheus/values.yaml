@@ -1,0 +1,4 @@
+server:
+  replicaCount: 1
+  version: 1
+  strategy: {type: Recreate}
