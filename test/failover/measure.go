@@ -31,6 +31,7 @@ type workload struct {
 	Name     string
 	Kind     kind
 	Replicas int
+	Mode     string // podlease's; empty for a workload without it
 	TTL      string
 
 	lost int
@@ -50,9 +51,11 @@ func measure(ctx context.Context, set settings) error {
 	r := &run{settings: set, journal: journal{records: map[string]record{}}, workloads: []*workload{
 		{Name: "one-replica", Kind: alone, Replicas: 1},
 		{Name: "client-go", Kind: elector, Replicas: 2},
-		{Name: "ttl-10s", Kind: sidecar, Replicas: 2, TTL: "10s"},
-		{Name: "ttl-2s", Kind: sidecar, Replicas: 2, TTL: "2s"},
-		{Name: "ttl-1s", Kind: sidecar, Replicas: 2, TTL: "1s"},
+		{Name: "worker-10s", Kind: alone, Replicas: 2, Mode: "worker", TTL: "10s"},
+		{Name: "ask-10s", Kind: sidecar, Replicas: 2, Mode: "ask", TTL: "10s"},
+		{Name: "worker-2s", Kind: alone, Replicas: 2, Mode: "worker", TTL: "2s"},
+		{Name: "ask-2s", Kind: sidecar, Replicas: 2, Mode: "ask", TTL: "2s"},
+		{Name: "ask-1s", Kind: sidecar, Replicas: 2, Mode: "ask", TTL: "1s"},
 	}}
 	// The API server's address is that of this machine in the cluster's network.
 	host := r.kubectl(ctx, "get", "endpointslice/kubernetes", "-o=jsonpath={.endpoints[0].addresses[0]}")

@@ -19,12 +19,15 @@ kind: Deployment
 metadata: {name: {{ .Name }}, namespace: fail-over}
 spec:
   replicas: {{ .Replicas }}
+  {{- if eq .Replicas 1 }}
+  strategy: {type: Recreate}
+  {{- end }}
   selector: {matchLabels: {app: {{ .Name }}}}
   template:
     metadata:
       labels: {app: {{ .Name }}}
-      {{- if .TTL }}
-      annotations: {podlease.io/inject: "true", podlease.io/ttl: {{ .TTL }}}
+      {{- if .Mode }}
+      annotations: {podlease.io/mode: {{ .Mode }}, podlease.io/ttl: {{ .TTL }}}
       {{- end }}
     spec:
       affinity:
