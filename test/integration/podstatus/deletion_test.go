@@ -52,5 +52,9 @@ func deleteWithGrace(ctx SpecContext, w *workload, name string, seconds int64) {
 	Expect(pods.Bind(ctx, &corev1.Binding{ // a Pod without a node has no grace period
 		ObjectMeta: metav1.ObjectMeta{Name: name}, Target: corev1.ObjectReference{Name: "node"},
 	}, metav1.CreateOptions{})).To(Succeed())
+	// A deletion reads the API server's cache, and removes a Pod at once if it has no node there yet.
+	Eventually(ctx, func() (*corev1.Pod, error) {
+		return pods.Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
+	}).Should(HaveField("Spec.NodeName", "node"))
 	Expect(pods.Delete(ctx, name, *metav1.NewDeleteOptions(seconds))).To(Succeed())
 }
