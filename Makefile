@@ -50,7 +50,8 @@ help-all: ## List all targets
 
 .PHONY: build
 build: ## Build the programs into bin/
-	CGO_ENABLED=0 go build -trimpath -o $(BIN)/ $(PROGRAMS:%=./cmd/%)
+	CGO_ENABLED=0 go build -trimpath $(if $(filter command,$(origin VERSION)),-ldflags "-X main.version=$(VERSION)") \
+	  -o $(BIN)/ $(PROGRAMS:%=./cmd/%)
 	@ln -sf podlease $(BIN)/kubectl-podlease
 
 .PHONY: $(BIN)/podlease

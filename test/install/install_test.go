@@ -21,8 +21,9 @@ var standIns = map[string]string{
 	esac`,
 	"path/make": `[ "$1" = image ] || exit 0
 	mkdir -p "${4#IMAGES=}" && cd "${4#IMAGES=}" || exit 1
+	version=${5:-VERSION=dev}
 	for name in controller sidecar podlease sample-app; do
-	  echo "[{\"Config\":\"$SOURCE\",\"RepoTags\":[\"example.test/$name:dev\"]}]" >manifest.json
+	  echo "[{\"Config\":\"$SOURCE\",\"RepoTags\":[\"example.test/$name:${version#*=}\"]}]" >manifest.json
 	  touch -t 200001010000 manifest.json && tar -cf $name.tar manifest.json
 	done`,
 	// The tags of this registry are immutable.
@@ -92,6 +93,20 @@ func TestLocalClustersGetEachImageWithoutARegistry(t *testing.T) {
 		output, calls, err := newRepository(t).install(t, env...)
 		if err != nil || strings.Count(calls, load) != 4 || !strings.Contains(calls, "\nhelm upgrade --install") {
 			t.Errorf("%s: error %v, want 4 calls of %q and one of Helm:\n%s%s", env, err, load, calls, output)
+		}
+	}
+}
+
+// The controller asks a sidecar for new features only if the image has its own version as the tag.
+func TestEachTagIsTheVersionOfThePrograms(t *testing.T) {
+	output, calls, err := newRepository(t).install(t, "CONTEXT=kind-mine")
+	version := regexp.MustCompile(`\nmake image .* VERSION=(dev-\w+)\n`).FindStringSubmatch(calls)
+	if err != nil || version == nil {
+		t.Fatalf("error %v, want a build with a checksum in its version:\n%s%s", err, calls, output)
+	}
+	for _, want := range []string{",image.tag=", ",sidecar.image.tag=", ",tool.image.tag=", "bin/podlease VERSION="} {
+		if !strings.Contains(calls, want+version[1]) {
+			t.Errorf("no call has %s%s:\n%s", want, version[1], calls)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package injection
 
 import (
-	"regexp"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,20 +15,8 @@ import (
 // installer. That takes two images of the controller's release, which have the same podlease exec.
 // Another sidecar image may be older, and another tool image is the user's choice.
 func (i *injector) sidecarInstalls() bool {
-	tool, toolIsOwn := i.settings.ownRepository(i.settings.ToolImage)
-	sidecar, sidecarIsOwn := i.settings.ownRepository(i.settings.Image)
-	return i.Exec && toolIsOwn && sidecarIsOwn && sidecar == tool+"-sidecar"
-}
-
-// checksumSuffix is what make install adds to a tag.
-var checksumSuffix = regexp.MustCompile(`-[0-9a-f]{12}$`)
-
-// ownRepository returns the repository of an image whose tag is the controller's version.
-func (s Settings) ownRepository(image string) (repository string, ok bool) {
-	if repository, ok = strings.CutSuffix(image, ":"+s.Version); ok {
-		return repository, true
-	}
-	return strings.CutSuffix(checksumSuffix.ReplaceAllString(image, ""), ":"+s.Version)
+	s := i.settings
+	return i.Exec && s.imageHasVersion() && s.ToolImage == strings.Replace(s.Image, "-sidecar:", ":", 1)
 }
 
 // startQuickly makes the sidecar copy podlease exec, and replaces its startup probe with a hook. After

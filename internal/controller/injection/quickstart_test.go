@@ -49,7 +49,7 @@ func TestWhatTheAppWaitsFor(t *testing.T) {
 		"worker":             {"worker", ownSidecar, ownTool, quick},
 		"server":             {"server", ownSidecar, ownTool, "podlease-forwarder, " + quick},
 		"ask":                {"ask", ownSidecar, ownTool, "podlease, startup probe"},
-		"make install":       {"worker", ownSidecar + "-0123456789ab", ownTool + "-ba9876543210", quick},
+		"older make install": {"worker", ownSidecar + "-0123456789ab", ownTool + "-ba9876543210", slow},
 		"older sidecar":      {"worker", "example.com/podlease-sidecar:0.9.0", ownTool, slow},
 		"sidecar by digest":  {"worker", "example.com/podlease-sidecar@sha256:00", ownTool, slow},
 		"own tag of tool":    {"worker", ownSidecar, ownTool + "-patched", slow},
