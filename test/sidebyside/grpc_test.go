@@ -10,19 +10,37 @@ import (
 	"time"
 )
 
-// grpcCalls is a client of grpc.yaml. Five calls are open at any time.
-var grpcCalls = &client{200 * time.Millisecond, 15 * time.Second, func(ctx context.Context, s *side) error {
-	return s.callGRPC(ctx, "/Clock/Sleep", nil)
-}}
+// maxChannels is the number of gRPC clients that a row can have.
+const maxChannels = 7
 
-var _ = add(row{
-	name: "forward-grpc-rollout", event: "rollout of a gRPC server with five open calls on one connection",
-	manifest: "grpc.yaml", controlPatches: []string{sleepHook}, client: grpcCalls, do: restart,
-	bound: bound{
-		requests: 6, idle: 8 * time.Second,
-		why: "a connection through an old standby ends with it, and new calls wait for the next command",
+// grpcCalls returns clients of grpc.yaml that take turns. Each keeps one connection.
+func grpcCalls(clients uint32, interval time.Duration, seconds byte) *client {
+	return &client{interval, 20 * time.Second, func(ctx context.Context, s *side) error {
+		return s.callGRPC(ctx, s.channels[s.calls.Add(1)%clients], "/Clock/Sleep", []byte{seconds})
+	}}
+}
+
+var _ = add(
+	row{
+		name: "forward-grpc-delete", event: "deletion of a gRPC server with open calls of 6 s",
+		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: deleteHolder,
+		client: grpcCalls(maxChannels, time.Second, 6), bound: oneAfterAnother,
 	},
-})
+	row{
+		name: "forward-grpc-rollout", event: "rollout of that server; each client calls every 7 s",
+		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
+		client: grpcCalls(maxChannels, time.Second, 6), bound: oneAfterAnother,
+	},
+	row{
+		name: "forward-grpc-without-pause", event: "the same with one client, which always has five open calls",
+		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
+		client: grpcCalls(1, 200*time.Millisecond, 1),
+		bound: bound{
+			requests: 6, idle: 8 * time.Second,
+			why: "a connection through an old Pod ends with that Pod's grace period",
+		},
+	},
+)
 
 // newChannel returns a transport that keeps one HTTP/2 connection, as a gRPC client does.
 func (s *side) newChannel() *http.Transport {
@@ -41,14 +59,14 @@ func (s *side) newChannel() *http.Transport {
 }
 
 // callGRPC sends a message of at most 255 bytes. It repeats only a call that GOAWAY has refused.
-func (s *side) callGRPC(ctx context.Context, method string, message []byte) error {
+func (s *side) callGRPC(ctx context.Context, channel *http.Transport, method string, message []byte) error {
 	frame := append([]byte{0, 0, 0, 0, byte(len(message))}, message...)
 	call, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.address+method, bytes.NewReader(frame))
 	if err != nil {
 		return err
 	}
 	call.Header = http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}}
-	answer, err := s.channel.RoundTrip(call)
+	answer, err := channel.RoundTrip(call)
 	if err != nil {
 		return err
 	}

@@ -51,11 +51,11 @@ func findWorkload(g Gomega, manifest string) workload {
 	for _, document := range documents(g, manifest) {
 		var w workload
 		g.Expect(document.Decode(&w)).To(Succeed())
-		if w.Spec.Template.Metadata.Annotations["podlease.io/inject"] == "true" {
+		if a := w.Spec.Template.Metadata.Annotations; a["podlease.io/inject"] == "true" || a["podlease.io/mode"] != "" {
 			found = append(found, w)
 		}
 	}
-	g.Expect(found).To(HaveLen(1), "one object must have the annotation podlease.io/inject")
+	g.Expect(found).To(HaveLen(1), "one object must have the annotation podlease.io/inject or podlease.io/mode")
 	g.Expect(found[0].Spec.Template.Metadata.Labels).To(HaveKey("app"))
 	return found[0]
 }

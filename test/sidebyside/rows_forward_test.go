@@ -8,7 +8,10 @@ import (
 var sleepHook = container("lifecycle: {preStop: {sleep: {seconds: 3}}}")
 
 var (
-	underExec    = annotation("on-loss", "exec")
+	withoutMode = `template: {metadata: {annotations: {
+		podlease.io/mode: null, podlease.io/inject: "true", podlease.io/forward: http}}}`
+	slowOnlyPod = []string{"replicas: 1", podSpec("terminationGracePeriodSeconds: 60"),
+		container(`env: [{name: START, value: "20"}], lifecycle: {preStop: {sleep: {seconds: 40}}}`)}
 	longRequests = get("/6").every(500 * time.Millisecond).within(30 * time.Second)
 
 	oneAfterAnother = bound{idle: 8 * time.Second, why: "new requests wait for the old app's last one"}
@@ -18,46 +21,50 @@ var (
 // These rows check that the forwarder costs no request.
 var _ = add(
 	row{
-		name: "forward-long-delete", event: "deletion behind the forwarder, with requests of 6 s",
-		manifest: "forwarded.yaml", controlPatches: []string{sleepHook}, client: longRequests,
+		name: "forward-long-delete", event: "deletion without a mode, with requests of 6 s",
+		manifest: "forwarded.yaml", patches: []string{withoutMode}, controlPatches: []string{sleepHook}, client: longRequests,
 		do: deleteHolder, bound: oneAfterAnother,
 	},
 	row{
-		name: "forward-long-rollout", event: "rollout behind the forwarder, with requests of 6 s",
+		name: "forward-long-rollout", event: "rollout of a server, with requests of 6 s",
 		manifest: "forwarded.yaml", controlPatches: []string{sleepHook}, client: longRequests,
 		do: restart, bound: oneAfterAnother,
 	},
 	row{
-		name: "forward-long-step-down", event: "step-down under exec, with requests of 6 s; the control deletes a Pod",
-		manifest: "forwarded.yaml", patches: []string{underExec}, controlPatches: []string{sleepHook}, client: longRequests,
+		name: "forward-long-step-down", event: "step-down, with requests of 6 s; the control deletes a Pod",
+		manifest: "forwarded.yaml", controlPatches: []string{sleepHook}, client: longRequests,
 		do: stepDown, bound: oneAfterAnother,
 	},
 	row{
-		name: "forward-unready", event: "deletion under exec; the next command answers 503 for 3 s",
-		manifest: "forwarded.yaml", patches: []string{underExec, container(`env: [{name: WARM, value: "3"}]`)},
+		name: "forward-unready", event: "deletion of a server; the next command answers 503 for 3 s",
+		manifest: "forwarded.yaml", patches: []string{container(`env: [{name: WARM, value: "3"}]`)},
 		controlPatches: []string{sleepHook}, client: get("/"), do: deleteHolder,
 		bound: bound{idle: 5 * time.Second, why: "requests wait until the command is ready"},
 	},
 	row{
-		name: "forward-backlog", event: "deletion under exec; the app starts in 3 s, and has a listen queue of 5",
+		name: "forward-backlog", event: "deletion of a server; the app starts in 3 s, and has a listen queue of 5",
 		manifest:       "forwarded.yaml",
-		patches:        []string{underExec, container(`env: [{name: START, value: "3"}, {name: BACKLOG, value: "5"}]`)},
+		patches:        []string{container(`env: [{name: START, value: "3"}, {name: BACKLOG, value: "5"}]`)},
 		controlPatches: []string{sleepHook}, client: get("/0.01").every(50 * time.Millisecond), do: deleteHolder,
 		bound: bound{idle: 5 * time.Second, why: "requests wait until the command listens"},
 	},
 	row{
-		name: "forward-recreate", event: "`Recreate` behind the forwarder",
+		name: "forward-recreate", event: "`Recreate` of a server",
 		manifest: "forwarded.yaml", patches: []string{recreate}, client: get("/"), do: restart, bound: newForwarder,
 	},
 	row{
-		name: "forward-statefulset", event: "rollout of a StatefulSet of one behind the forwarder",
+		name: "forward-statefulset", event: "rollout of a StatefulSet of one server",
 		manifest: "forwarded-one.yaml", client: get("/"), do: restart, bound: newForwarder,
 	},
 	row{
-		name: "forward-evict-one", event: "eviction of the only Pod; its hook takes 40 s, and a start 20 s",
-		manifest: "forwarded.yaml", client: get("/").within(5 * time.Second), do: evictHolder,
-		patches: []string{"replicas: 1", podSpec("terminationGracePeriodSeconds: 60"),
-			container(`env: [{name: START, value: "20"}], lifecycle: {preStop: {sleep: {seconds: 40}}}`)},
+		name: "forward-evict-one", event: "eviction of a server's only Pod; its hook takes 40 s, and a start 20 s",
+		manifest: "forwarded.yaml", patches: slowOnlyPod, client: get("/").within(30 * time.Second), do: evictHolder,
+		bound: bound{idle: 22 * time.Second, why: "requests wait for the app's start"},
+	},
+	row{
+		name: "forward-evict-one-running", event: "the same without a mode",
+		manifest: "forwarded.yaml", patches: append([]string{withoutMode}, slowOnlyPod...),
+		client: get("/").within(5 * time.Second), do: evictHolder,
 		bound: bound{idle: 2500 * time.Millisecond, why: "requests wait for one stop budget"},
 	},
 )

@@ -30,7 +30,7 @@ type row struct {
 	name string
 	// event describes the row in the table of docs/performance.md.
 	event string
-	// manifest is a file in testdata. Its workload is the object with podlease.io/inject. The
+	// manifest is a file in testdata. Its workload is the object that asks for podlease. The
 	// control gets the same file without the keys that begin with podlease.io/.
 	manifest string
 	// patches are merged into the spec of the workload, for example "replicas: 1". The control also

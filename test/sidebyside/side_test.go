@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,7 +48,8 @@ type side struct {
 	workload     workload
 	journal      journal
 	requests     requestLog
-	channel      *http.Transport // for gRPC
+	channels     [maxChannels]*http.Transport // for gRPC
+	calls        atomic.Uint32
 	// address is the IP address and port of the Service, if the row has a client.
 	address string
 	// began is the start of the event, and oldPods has the UIDs of the Pods at that time.
@@ -61,7 +63,10 @@ func newSide(p *pair, cluster testCluster, r row, withPodlease bool) *side {
 		s.name = "podlease"
 	}
 	s.namespace = fmt.Sprintf("%s-%s-%04x", r.name, s.name, rand.N(1<<16))
-	s.journal, s.channel = newJournal(p.t), s.newChannel()
+	s.journal = newJournal(p.t)
+	for i := range s.channels {
+		s.channels[i] = s.newChannel()
+	}
 	p.t.Cleanup(func() {
 		// Without a grace period, the Pods leave the processor to the next row.
 		_, _ = s.inspect("delete", "namespace", s.namespace, "--wait=false")

@@ -17,7 +17,7 @@ spec:
   template:
     metadata:
       labels: {app: one}
-      annotations: {podlease.io/inject: "true", podlease.io/forward: http}
+      annotations: {podlease.io/mode: server}
     spec:
       volumes: [{name: conf, configMap: {name: one}}]
       containers:

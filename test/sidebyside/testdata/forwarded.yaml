@@ -45,7 +45,7 @@ spec:
   template:
     metadata:
       labels: {app: web}
-      annotations: {podlease.io/inject: "true", podlease.io/forward: http}
+      annotations: {podlease.io/mode: server}
     spec:
       volumes: [{name: app, configMap: {name: web}}]
       containers:

@@ -1,4 +1,5 @@
-# A gRPC server whose calls take a second. At SIGTERM it sends GOAWAY, and finishes them.
+# A gRPC server whose calls take as many seconds as their first byte says.
+# At SIGTERM it sends GOAWAY, and finishes them.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: clock}
@@ -12,7 +13,7 @@ data:
 
 
     def sleep(request: bytes, context: grpc.ServicerContext) -> bytes:
-        time.sleep(1)
+        time.sleep(request[0])
         return request
 
 
@@ -33,7 +34,7 @@ spec:
   template:
     metadata:
       labels: {app: clock}
-      annotations: {podlease.io/inject: "true", podlease.io/on-loss: exec, podlease.io/forward: grpc}
+      annotations: {podlease.io/mode: server}
     spec:
       volumes: [{name: app, configMap: {name: clock}}]
       containers:

@@ -13,7 +13,7 @@ spec:
   template:
     metadata:
       labels: {app: web}
-      annotations: {podlease.io/inject: "true", podlease.io/forward: http}
+      annotations: {podlease.io/mode: server}
     spec:
       affinity:
         podAntiAffinity:
