@@ -1,8 +1,10 @@
 package forward_test
 
 import (
+	"errors"
 	"io"
 	"net"
+	"os"
 	"os/exec"
 	"syscall"
 	"time"
@@ -173,6 +175,26 @@ var _ = Describe("At a planned end", func() {
 		forwardtest.Serve(GinkgoTB(), old.Addr(late.App), echo)
 		expectRest(waiting, firstIP)
 		Eventually(next.Forwarder.Done()).Should(BeClosed())
+	})
+
+	It("a deleted standby ends a connection between two requests, even if they keep coming", func(ctx SpecContext) {
+		start("--forward-linger=0s")
+		stream, kept := request(next, "s"), expectText(request(next, "k"), "k")
+		next.Sidecar.Terminate()
+		Expect(next.Sidecar.ExitCode(ctx)).To(BeZero())
+		Expect(next.Forwarder.Signal(syscall.SIGTERM)).To(Succeed())
+		Eventually(func() error { // the grace period is longer
+			Expect(kept.SetReadDeadline(time.Now().Add(700 * time.Millisecond))).To(Succeed())
+			_, err := kept.Read(make([]byte, 1))
+			if errors.Is(err, os.ErrDeadlineExceeded) {
+				Expect(kept.SetDeadline(time.Now().Add(time.Minute))).To(Succeed())
+				expectText(send(kept, "k"), "k")
+			}
+			return err
+		}, "20s", "1ms").Should(MatchError(syscall.ECONNRESET))
+		Expect(stream.SetDeadline(time.Now().Add(time.Minute))).To(Succeed())
+		close(answer)
+		expectAnswer(stream, "s")
 	})
 })
 

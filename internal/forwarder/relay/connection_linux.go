@@ -36,6 +36,7 @@ type connection struct {
 	hurries  bool          // the hello of this dial is Greeting.Hurry
 	plain    bool          // that of the last one was, and has failed
 	asked    bool          // the client has spoken last
+	askedAt  time.Duration // when it last spoke
 
 	phase          phase
 	element        *list.Element // in the port's list for the phase
@@ -111,6 +112,9 @@ func (r *Relay) copy(c *connection) {
 	c.port.stats.ToClients += down
 	if up+down > 0 {
 		c.since, c.asked = r.now, up > 0
+	}
+	if up > 0 {
+		c.askedAt = r.now
 	}
 	if client.canCopyTo(server) {
 		r.poller.again(server.socket) // it is writable, so an event follows

@@ -18,6 +18,8 @@ const (
 	shutdownTime = 5 * time.Second
 	// shutdownIdle is how long a connection may be idle after that time.
 	shutdownIdle = time.Second
+	// maxHalvings keeps that limit above the pauses within a stream.
+	maxHalvings = 4
 )
 
 // busy reports whether a request is under way: the client has spoken last, bytes are on their way,
@@ -51,11 +53,20 @@ func (r *Relay) endConnections() {
 			}
 		}
 		for c := range p.each(open, failing) {
-			if since >= shutdownTime && (graceOver || !c.busy(r.now, shutdownIdle)) {
+			if since >= shutdownTime && (graceOver || !c.busy(r.now, r.shutdownIdleOf(c))) {
 				r.abort(c)
 			}
 		}
 	}
+}
+
+// shutdownIdleOf returns the idle limit of a connection after shutdownTime. A client that keeps sending
+// would keep its connection until SIGKILL cuts a request. So its limit halves with each shutdownTime.
+func (r *Relay) shutdownIdleOf(c *connection) time.Duration {
+	if c.askedAt <= r.stoppedAt {
+		return shutdownIdle
+	}
+	return shutdownIdle >> min((r.now-r.stoppedAt)/shutdownTime, maxHalvings)
 }
 
 // waitsAtPeer reports whether the active Pod has queued a connection for its app.
