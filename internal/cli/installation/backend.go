@@ -106,12 +106,7 @@ func (p backend) closedGate() string {
 }
 
 func (p backend) condition(kind corev1.PodConditionType) corev1.PodCondition {
-	for _, c := range p.Status.Conditions {
-		if c.Type == kind {
-			return c
-		}
-	}
-	return corev1.PodCondition{}
+	return podview.Condition(p.Pod, kind)
 }
 
 func (p backend) hasPort(name string, protocol corev1.Protocol) bool {

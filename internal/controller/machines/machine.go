@@ -64,12 +64,7 @@ func machineOf(pod *corev1.Pod, last heartbeat, now time.Time) Machine {
 func marked(pod *corev1.Pod) bool { return readyCondition(pod).Reason == annotations.MachineSilent }
 
 func readyCondition(pod *corev1.Pod) corev1.PodCondition {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			return c
-		}
-	}
-	return corev1.PodCondition{}
+	return podview.Condition(pod, corev1.PodReady)
 }
 
 // Follow calls changed for each machine that falls silent or returns, until ctx ends.

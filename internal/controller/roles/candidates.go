@@ -87,26 +87,17 @@ func waitsForCommand(pod *corev1.Pod) bool {
 
 // commandCondition returns the condition podlease.io/command-works, or a zero condition.
 func commandCondition(pod *corev1.Pod) corev1.PodCondition {
-	return conditionOf(pod, annotations.CommandWorks)
+	return podview.Condition(pod, annotations.CommandWorks)
 }
 
 // sidecarSays returns the reason of the condition podlease.io/active.
 func (c candidate) sidecarSays() string {
-	return conditionOf(c.Pod, annotations.ActiveCondition).Reason
+	return podview.Condition(c.Pod, annotations.ActiveCondition).Reason
 }
 
 // trusted reports whether the Pod's revision has passed its trial, or has needed none.
 func (c candidate) trusted() bool {
 	return isProof(c.known.Reason) || c.known.Reason == oldRevision || c.known.Reason == ""
-}
-
-func conditionOf(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == kind {
-			return c
-		}
-	}
-	return corev1.PodCondition{}
 }
 
 func (c candidate) gone() bool { return !c.alive }

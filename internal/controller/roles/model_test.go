@@ -16,6 +16,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // cluster is a model of Kubernetes with one workload, in steps of a second. This file has the
@@ -229,7 +230,7 @@ func (c *cluster) apply(p *modelPod, ch change) {
 }
 
 func (c *cluster) setCondition(p *modelPod, want corev1.PodCondition) {
-	if want != conditionOf(p.Pod, want.Type) {
+	if want != podview.Condition(p.Pod, want.Type) {
 		others := slices.DeleteFunc(p.Status.Conditions, func(o corev1.PodCondition) bool { return o.Type == want.Type })
 		p.Status.Conditions, c.changed = slices.Concat(others, []corev1.PodCondition{want}), true
 	}

@@ -75,7 +75,7 @@ func (c *cluster) runKubelet(p *modelPod) {
 		ready = ready && k.status.Ready
 	}
 	for _, gate := range p.Spec.ReadinessGates {
-		ready = ready && conditionOf(p.Pod, gate.ConditionType).Status == corev1.ConditionTrue
+		ready = ready && podview.Condition(p.Pod, gate.ConditionType).Status == corev1.ConditionTrue
 	}
 	if p.readySince = cmp.Or(p.readySince, c.now); !ready {
 		p.readySince = time.Time{}
