@@ -27,9 +27,9 @@ var _ = add(
 		client: grpcCalls(maxChannels, time.Second, 6), bound: oneAfterAnother,
 	},
 	row{
-		name: "forward-grpc-rollout", event: "rollout of that server; each client calls every 7 s",
+		name: "forward-grpc-rollout", event: "rollout of that server; each client pauses for 0.8 s between calls",
 		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
-		client: grpcCalls(maxChannels, time.Second, 6), bound: oneAfterAnother,
+		client: grpcCalls(maxChannels, 6800*time.Millisecond/maxChannels, 6), bound: oneAfterAnother,
 	},
 	row{
 		name: "forward-grpc-without-pause", event: "the same with one client, which always has five open calls",

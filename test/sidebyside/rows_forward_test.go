@@ -2,6 +2,8 @@ package sidebyside_test
 
 import (
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // Without podlease, a Pod needs this hook to get no new connections after its signal.
@@ -50,15 +52,20 @@ var _ = add(
 	},
 	row{
 		name: "forward-recreate", event: "`Recreate` of a server",
-		manifest: "forwarded.yaml", patches: []string{recreate}, client: get("/"), do: restart, bound: newForwarder,
+		manifest: "forwarded.yaml", patches: []string{recreate}, client: get("/"), do: restart,
+		alone: true, bound: newForwarder,
 	},
 	row{
 		name: "forward-statefulset", event: "rollout of a StatefulSet of one server",
-		manifest: "forwarded-one.yaml", client: get("/"), do: restart, bound: newForwarder,
+		manifest: "forwarded-one.yaml", client: get("/"), do: restart, alone: true, bound: newForwarder,
 	},
 	row{
 		name: "forward-evict-one", event: "eviction of a server's only Pod; its hook takes 40 s, and a start 20 s",
 		manifest: "forwarded.yaml", patches: slowOnlyPod, client: get("/").within(30 * time.Second), do: evictHolder,
+		start: func(s *side) { // until the first Pod has passed its trial, no other Pod is Ready as a standby
+			s.rolledOut()
+			s.wait(timing.Trial + steady)
+		},
 		bound: bound{idle: 22 * time.Second, why: "requests wait for the app's start"},
 	},
 	row{

@@ -57,7 +57,7 @@ var _ = add(
 	},
 	row{
 		name: "stop-apache-recreate", event: "`Recreate` of Apache with `STOPSIGNAL SIGWINCH`",
-		manifest: "apache.yaml", client: get("/index.html"), do: restart, bound: newPod,
+		manifest: "apache.yaml", client: get("/index.html"), do: restart, alone: true, bound: newPod,
 	},
 	row{
 		name: "start-gunicorn-slowly", event: "`Recreate` of Gunicorn, which listens 15 s before it answers",
@@ -66,7 +66,7 @@ var _ = add(
 			startupProbe: {httpGet: {port: http}, periodSeconds: 2, failureThreshold: 30},
 			livenessProbe: {httpGet: {port: http}, periodSeconds: 2}`)},
 		do:      rollOut(time.Minute, container(`env: [{name: START, value: "15"}]`)),
-		outcome: restarts, want: noRestart, bound: newPod,
+		outcome: restarts, want: noRestart, alone: true, bound: newPod,
 	},
 	row{
 		name: "stop-hook-fills-grace", event: "deletion with the sidecar alone; a `preStop` hook fills the grace period",
@@ -86,7 +86,7 @@ var _ = add(
 	row{
 		name: "stop-postgres-delete", event: "deletion of PostgreSQL with an open session",
 		manifest: "postgres.yaml", client: queries, do: withOpenSession(deleteHolder),
-		outcome: crashRecovery, want: noRecovery,
+		outcome: crashRecovery, want: noRecovery, alone: true,
 		bound: bound{requests: 12, idle: newPod.idle, why: newPod.why},
 	},
 	row{

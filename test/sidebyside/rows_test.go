@@ -52,7 +52,8 @@ type row struct {
 	bound bound
 	// nodes is the number of nodes that the row needs at least.
 	nodes int
-	// alone keeps other rows from running at the same time. Set it if the row disturbs a node.
+	// alone keeps other rows from running at the same time. Set it if the row disturbs a node,
+	// or if it times the start of a Pod, which needs the processor.
 	alone bool
 }
 
