@@ -1,6 +1,7 @@
 package forward_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -18,7 +19,8 @@ import (
 const downloadSize = 4 << 20
 
 // slowApp greets, and then follows the client's first byte: w waits for the end of the channel and
-// answers, d sends a download, s streams until the channel ends, and any other byte returns at once.
+// answers, r first sends a receipt, p answers after a pause, d sends a download, s streams until the
+// channel ends, and any other byte returns at once.
 func slowApp(answer <-chan struct{}) func(*net.TCPConn) {
 	return func(conn *net.TCPConn) {
 		defer conn.Close()
@@ -30,6 +32,11 @@ func slowApp(answer <-chan struct{}) func(*net.TCPConn) {
 			switch request[0] {
 			case 'w':
 				<-answer
+			case 'r':
+				_, _ = conn.Write(request)
+				<-answer
+			case 'p':
+				time.Sleep(300 * time.Millisecond)
 			case 'd':
 				_, _ = conn.Write(make([]byte, downloadSize))
 			case 's':
@@ -79,6 +86,11 @@ var _ = Describe("At a planned end", func() {
 		process := startUnderExec(old, cmd)
 		Eventually(process.Output).Should(ContainSubstring("runs\n"))
 		return input.Close, func() { Expect(process.Signal(syscall.SIGTERM)).To(Succeed()) }
+	}
+	deleteStandby := func(ctx context.Context) {
+		next.Sidecar.Terminate()
+		Expect(next.Sidecar.ExitCode(ctx)).To(BeZero())
+		Expect(next.Forwarder.Signal(syscall.SIGTERM)).To(Succeed())
 	}
 
 	It("requests finish, but idle connections do not delay the hand-over", func() {
@@ -166,9 +178,7 @@ var _ = Describe("At a planned end", func() {
 		start("--forward-linger=0s")
 		busy, kept := request(next, "w"), expectText(request(next, "k"), "k")
 		waiting := connectTo(next.Addr(late.Listen))
-		next.Sidecar.Terminate()
-		Expect(next.Sidecar.ExitCode(ctx)).To(BeZero())
-		Expect(next.Forwarder.Signal(syscall.SIGTERM)).To(Succeed())
+		deleteStandby(ctx)
 		expectReset(kept)
 		close(answer)
 		expectAnswer(busy, "w")
@@ -179,22 +189,31 @@ var _ = Describe("At a planned end", func() {
 
 	It("a deleted standby ends a connection between two requests, even if they keep coming", func(ctx SpecContext) {
 		start("--forward-linger=0s")
-		stream, kept := request(next, "s"), expectText(request(next, "k"), "k")
-		next.Sidecar.Terminate()
-		Expect(next.Sidecar.ExitCode(ctx)).To(BeZero())
-		Expect(next.Forwarder.Signal(syscall.SIGTERM)).To(Succeed())
+		stream, kept := request(next, "s"), expectText(request(next, "p"), "p")
+		deleteStandby(ctx)
 		Eventually(func() error { // the grace period is longer
-			Expect(kept.SetReadDeadline(time.Now().Add(700 * time.Millisecond))).To(Succeed())
+			Expect(kept.SetReadDeadline(time.Now().Add(800 * time.Millisecond))).To(Succeed())
 			_, err := kept.Read(make([]byte, 1))
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				Expect(kept.SetDeadline(time.Now().Add(time.Minute))).To(Succeed())
-				expectText(send(kept, "k"), "k")
+				expectText(send(kept, "p"), "p")
 			}
 			return err
 		}, "20s", "1ms").Should(MatchError(syscall.ECONNRESET))
 		Expect(stream.SetDeadline(time.Now().Add(time.Minute))).To(Succeed())
 		close(answer)
 		expectAnswer(stream, "s")
+	})
+
+	It("a deleted standby does not take a receipt for the answer", func(ctx SpecContext) {
+		start("--forward-linger=0s")
+		call, answered := expectText(connect(next), firstIP), expectText(request(next, "p"), "p")
+		time.Sleep(200 * time.Millisecond) // the greeting is no part of the call
+		expectText(send(call, "r"), "r")
+		deleteStandby(ctx)
+		expectReset(answered)
+		close(answer)
+		expectText(call, "r")
 	})
 })
 

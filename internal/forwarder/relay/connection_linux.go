@@ -35,8 +35,7 @@ type connection struct {
 	greeted  bool          // server got the hello
 	hurries  bool          // the hello of this dial is Greeting.Hurry
 	plain    bool          // that of the last one was, and has failed
-	asked    bool          // the client has spoken last
-	askedAt  time.Duration // when it last spoke
+	exchange
 
 	phase          phase
 	element        *list.Element // in the port's list for the phase
@@ -111,10 +110,8 @@ func (r *Relay) copy(c *connection) {
 	c.port.stats.FromClients += up
 	c.port.stats.ToClients += down
 	if up+down > 0 {
-		c.since, c.asked = r.now, up > 0
-	}
-	if up > 0 {
-		c.askedAt = r.now
+		c.record(r.now, r.now-c.since, up, down)
+		c.since = r.now
 	}
 	if client.canCopyTo(server) {
 		r.poller.again(server.socket) // it is writable, so an event follows

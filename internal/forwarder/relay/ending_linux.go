@@ -18,7 +18,9 @@ const (
 	shutdownTime = 5 * time.Second
 	// shutdownIdle is how long a connection may be idle after that time.
 	shutdownIdle = time.Second
-	// maxHalvings keeps that limit above the pauses within a stream.
+	// receiptIdle replaces it while the app may only have confirmed a request.
+	receiptIdle = 10 * time.Second
+	// maxHalvings keeps shutdownIdle above the pauses within a stream.
 	maxHalvings = 4
 )
 
@@ -63,7 +65,10 @@ func (r *Relay) endConnections() {
 // shutdownIdleOf returns the idle limit of a connection after shutdownTime. A client that keeps sending
 // would keep its connection until SIGKILL cuts a request. So its limit halves with each shutdownTime.
 func (r *Relay) shutdownIdleOf(c *connection) time.Duration {
-	if c.askedAt <= r.stoppedAt {
+	switch {
+	case c.mayBeReceipt():
+		return receiptIdle
+	case c.askedAt <= r.stoppedAt:
 		return shutdownIdle
 	}
 	return shutdownIdle >> min((r.now-r.stoppedAt)/shutdownTime, maxHalvings)
