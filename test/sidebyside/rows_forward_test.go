@@ -17,7 +17,7 @@ var (
 	longRequests = get("/6").every(500 * time.Millisecond).within(30 * time.Second)
 
 	oneAfterAnother = bound{idle: 8 * time.Second, why: "new requests wait for the old app's last one"}
-	newForwarder    = bound{requests: 35, idle: 6 * time.Second, why: "a Pod starts and stops two more containers"}
+	newForwarder    = bound{requests: 30, idle: 5 * time.Second, why: "a Pod starts and stops two more containers"}
 )
 
 // These rows check that the forwarder costs no request.
@@ -66,7 +66,7 @@ var _ = add(
 			s.rolledOut()
 			s.wait(timing.Trial + steady)
 		},
-		bound: bound{idle: 22 * time.Second, why: "requests wait for the app's start"},
+		bound: bound{requests: 100, idle: 22 * time.Second, why: "the only Pod is not Ready until its app has started"},
 	},
 	row{
 		name: "forward-evict-one-running", event: "the same without a mode",

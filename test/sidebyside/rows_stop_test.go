@@ -11,8 +11,8 @@ import (
 const recreate = "strategy: {type: Recreate}"
 
 // newPod is the bound of a row in which both sides wait for a new Pod, and the client sends five
-// requests a second. With podlease, the kubelet first starts two more containers.
-var newPod = bound{requests: 30, idle: 5 * time.Second, why: "a new Pod starts its sidecar first"}
+// requests a second. With podlease, the kubelet first starts the sidecar.
+var newPod = bound{requests: 25, idle: 4 * time.Second, why: "a new Pod starts its sidecar first"}
 
 // beginWhenSettled lets the app of stubborn.yaml begin. That app would not follow a move of the role
 // while the first Pods start.
@@ -87,7 +87,7 @@ var _ = add(
 		name: "stop-postgres-delete", event: "deletion of PostgreSQL with an open session",
 		manifest: "postgres.yaml", client: queries, do: withOpenSession(deleteHolder),
 		outcome: crashRecovery, want: noRecovery, alone: true,
-		bound: bound{requests: 12, idle: newPod.idle, why: newPod.why},
+		bound: bound{requests: 10, idle: newPod.idle, why: newPod.why},
 	},
 	row{
 		name: "stop-postgres-step-down", event: "step-down of PostgreSQL with an open session and `stop-signal: INT`",
