@@ -50,7 +50,7 @@ func events(t *testing.T) []event {
 			"Rollout of a server with requests of 6 s (without podlease, both replicas serve)",
 			sideBySide(t, "forward-long-rollout"),
 		},
-		{"Eviction of a server's only Pod", sideBySide(t, "forward-evict-one")},
+		{"Eviction of a server's only Pod, whose app starts in 20 s", sideBySide(t, "forward-evict-one")},
 		{
 			"A standby's machine dies (without podlease, one replica serves elsewhere)",
 			sideBySide(t, "machine-standby"),
@@ -128,7 +128,6 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 	expectGenerated(t, "docs/benchmarks/clients.svg", p.SVG())
 }
 
-// The README has only figures of workers: those of servers are measured without a mode.
 func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
 	median := map[string]float64{"rollout": sideBySide(t, "stop-rollout")[1].median()}
 	for _, o := range deaths(t) {
@@ -136,11 +135,11 @@ func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
 	}
 	readme := read(t, root+"/README.md")
 	for name, before := range map[string]string{
-		"one replica":         "| one replica | ",
-		"client-go's elector": "| two replicas with client-go's elector in your code | ",
-		"podlease, TTL 10 s":  "| two replicas with podlease | ",
-		"podlease, TTL 2 s":   "| the same with `podlease.io/ttl: 2s` | ",
-		"rollout":             "A rollout left a worker\n[",
+		"one replica with `Recreate`": "| one replica with `Recreate` | ",
+		"client-go's elector":         "| two replicas with client-go's elector in your code | ",
+		"podlease, `worker`":          "| two replicas with `mode: worker` | ",
+		"podlease, `worker`, TTL 2 s": "| the same with `podlease.io/ttl: 2s` | ",
+		"rollout":                     "A rollout left a worker\n[",
 	} {
 		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s`)
 		value, measured := median[name]

@@ -7,34 +7,51 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 )
 
-// maxChannels is the number of gRPC clients that a row can have.
-const maxChannels = 7
+// callers is the number of gRPC clients of slowCalls.
+const callers = 7
 
-// grpcCalls returns clients of grpc.yaml that take turns. Each keeps one connection.
-func grpcCalls(clients uint32, interval time.Duration, seconds byte) *client {
-	return &client{interval, 20 * time.Second, func(ctx context.Context, s *side) error {
-		return s.callGRPC(ctx, s.channels[s.calls.Add(1)%clients], "/Clock/Sleep", []byte{seconds})
-	}}
+// caller is a gRPC client with one connection.
+type caller struct {
+	*http.Transport
+	busy sync.Mutex
 }
+
+// quickCalls is one client of grpc.yaml. Five calls are open at any time.
+var quickCalls = &client{200 * time.Millisecond, 15 * time.Second, func(ctx context.Context, s *side) error {
+	return s.callGRPC(ctx, s.callers[0].Transport, "/Clock/Sleep", []byte{1})
+}}
+
+// slowCalls are clients that take turns. Each makes one call of 6 s at a time, and then pauses for 0.8 s.
+var slowCalls = &client{6800 * time.Millisecond / callers, 20 * time.Second, func(ctx context.Context, s *side) error {
+	c := &s.callers[s.calls.Add(1)%callers]
+	if !c.busy.TryLock() { // a hand-over has delayed its last call
+		another := s.newChannel()
+		defer another.CloseIdleConnections()
+		return s.callGRPC(ctx, another, "/Clock/Sleep", []byte{6})
+	}
+	defer c.busy.Unlock()
+	return s.callGRPC(ctx, c.Transport, "/Clock/Sleep", []byte{6})
+}}
 
 var _ = add(
 	row{
 		name: "forward-grpc-delete", event: "deletion of a gRPC server with open calls of 6 s",
 		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: deleteHolder,
-		client: grpcCalls(maxChannels, time.Second, 6), bound: oneAfterAnother,
+		client: slowCalls, bound: oneAfterAnother,
 	},
 	row{
 		name: "forward-grpc-rollout", event: "rollout of that server; each client pauses for 0.8 s between calls",
 		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
-		client: grpcCalls(maxChannels, 6800*time.Millisecond/maxChannels, 6), bound: oneAfterAnother,
+		client: slowCalls, bound: oneAfterAnother,
 	},
 	row{
 		name: "forward-grpc-without-pause", event: "the same with one client, which always has five open calls",
 		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
-		client: grpcCalls(1, 200*time.Millisecond, 1),
+		client: quickCalls,
 		bound: bound{
 			requests: 6, idle: 8 * time.Second,
 			why: "a connection through an old Pod ends with that Pod's grace period",

@@ -133,7 +133,7 @@ func etcdUser() (*client, func(*side)) {
 	var writes ledger
 	put := func(ctx context.Context, s *side, id string) error {
 		putRequest := append([]byte{1<<3 | 2, byte(len(id))}, id...) // field 1 is the key
-		return s.callGRPC(ctx, s.channels[0], "/etcdserverpb.KV/Put", putRequest)
+		return s.callGRPC(ctx, s.callers[0].Transport, "/etcdserverpb.KV/Put", putRequest)
 	}
 	return writes.client(200*time.Millisecond, put), func(s *side) {
 		writes.expectIn(s, func() (string, error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -48,7 +47,7 @@ type side struct {
 	workload     workload
 	journal      journal
 	requests     requestLog
-	channels     [maxChannels]*http.Transport // for gRPC
+	callers      [callers]caller
 	calls        atomic.Uint32
 	// address is the IP address and port of the Service, if the row has a client.
 	address string
@@ -64,8 +63,8 @@ func newSide(p *pair, cluster testCluster, r row, withPodlease bool) *side {
 	}
 	s.namespace = fmt.Sprintf("%s-%s-%04x", r.name, s.name, rand.N(1<<16))
 	s.journal = newJournal(p.t)
-	for i := range s.channels {
-		s.channels[i] = s.newChannel()
+	for i := range s.callers {
+		s.callers[i].Transport = s.newChannel()
 	}
 	p.t.Cleanup(func() {
 		// Without a grace period, the Pods leave the processor to the next row.
