@@ -69,7 +69,7 @@ var _ = add(
 		bound: bound{requests: 100, idle: 22 * time.Second, why: "the only Pod is not Ready until its app has started"},
 	},
 	row{
-		name: "forward-evict-one-running", event: "the same without a mode",
+		name: "forward-evict-one-running", event: "the next row's eviction without a mode",
 		manifest: "forwarded.yaml", patches: append([]string{withoutMode}, slowOnlyPod...),
 		client: get("/").within(5 * time.Second), do: evictHolder,
 		bound: bound{idle: 2500 * time.Millisecond, why: "requests wait for one stop budget"},
