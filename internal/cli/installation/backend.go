@@ -57,7 +57,7 @@ func (p backend) notStarted() string {
 	if p.DeletionTimestamp != nil {
 		return "it is being deleted"
 	}
-	if c := p.condition(corev1.PodScheduled); c.Status == corev1.ConditionFalse {
+	if c := podview.Condition(p.Pod, corev1.PodScheduled); c.Status == corev1.ConditionFalse {
 		return joined("it is not scheduled", c.Message)
 	}
 	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
@@ -73,7 +73,7 @@ func (p backend) notStarted() string {
 
 // notReady says why the Pod is not Ready, or returns an empty string.
 func (p backend) notReady() string {
-	ready := p.condition(corev1.PodReady)
+	ready := podview.Condition(p.Pod, corev1.PodReady)
 	if ready.Status == corev1.ConditionTrue && p.DeletionTimestamp == nil {
 		return ""
 	}
@@ -98,15 +98,11 @@ func (p backend) unreadyContainer() string {
 
 func (p backend) closedGate() string {
 	for _, gate := range p.Spec.ReadinessGates {
-		if c := p.condition(gate.ConditionType); c.Status != corev1.ConditionTrue {
+		if c := podview.Condition(p.Pod, gate.ConditionType); c.Status != corev1.ConditionTrue {
 			return joined(fmt.Sprintf("its readiness gate %s is not open", gate.ConditionType), cmp.Or(c.Message, c.Reason))
 		}
 	}
 	return ""
-}
-
-func (p backend) condition(kind corev1.PodConditionType) corev1.PodCondition {
-	return podview.Condition(p.Pod, kind)
 }
 
 func (p backend) hasPort(name string, protocol corev1.Protocol) bool {

@@ -18,7 +18,7 @@ type exchange struct {
 	replied uint64        // bytes of the app
 }
 
-// record notes bytes that have passed after a silence.
+// record notes bytes that have just passed. silence is the time since the last ones.
 func (e *exchange) record(now, silence time.Duration, up, down uint64) {
 	if silence >= exchangeGap {
 		e.begun, e.replied = up > 0, 0
