@@ -12,17 +12,9 @@ import (
 // This file ends connections that their two sides have not ended: at the end of a term, and when
 // the forwarder exits.
 
-const (
-	// shutdownTime is how long all connections may last after the relay has stopped listening. Requests
-	// may then finish within the grace period.
-	shutdownTime = 5 * time.Second
-	// shutdownIdle is how long a connection may be idle after that time.
-	shutdownIdle = time.Second
-	// receiptIdle replaces it while the app may only have confirmed a request.
-	receiptIdle = 10 * time.Second
-	// maxHalvings keeps shutdownIdle above the pauses within a stream.
-	maxHalvings = 4
-)
+// shutdownTime is how long all connections may last after the relay has stopped listening. Requests
+// may then finish within the grace period.
+const shutdownTime = 5 * time.Second
 
 // busy reports whether a request is under way: the client has spoken last, bytes are on their way,
 // or the app has sent some within the idle limit. It needs to know no protocol for that.
@@ -55,23 +47,11 @@ func (r *Relay) endConnections() {
 			}
 		}
 		for c := range p.each(open, failing) {
-			if since >= shutdownTime && (graceOver || !c.busy(r.now, r.shutdownIdleOf(c))) {
+			if since >= shutdownTime && (graceOver || !c.busy(r.now, c.shutdownLimit(r.stoppedAt))) {
 				r.abort(c)
 			}
 		}
 	}
-}
-
-// shutdownIdleOf returns the idle limit of a connection after shutdownTime. A client that keeps sending
-// would keep its connection until SIGKILL cuts a request. So its limit halves with each shutdownTime.
-func (r *Relay) shutdownIdleOf(c *connection) time.Duration {
-	switch {
-	case c.mayBeReceipt():
-		return receiptIdle
-	case c.askedAt <= r.stoppedAt:
-		return shutdownIdle
-	}
-	return shutdownIdle >> min((r.now-r.stoppedAt)/shutdownTime, maxHalvings)
 }
 
 // waitsAtPeer reports whether the active Pod has queued a connection for its app.

@@ -7,27 +7,49 @@ const (
 	exchangeGap = 100 * time.Millisecond
 	// receiptSize is enough for a window update and a ping of HTTP/2 in TLS records.
 	receiptSize = 80
+	// shutdownIdle is how long a connection may be idle after shutdownTime.
+	shutdownIdle = time.Second
+	// receiptIdle replaces it while the app may only have confirmed a request.
+	receiptIdle = 10 * time.Second
 )
 
 // exchange describes the last bytes that have passed a connection without a pause. It lets the relay
 // guess whether a request is under way, without knowing the protocol.
 type exchange struct {
-	asked   bool          // the client has spoken last
-	askedAt time.Duration // when it last spoke
-	begun   bool          // by the client
-	replied uint64        // bytes of the app
+	asked   bool   // the client has spoken last
+	begun   bool   // by the client
+	replied uint64 // bytes of the app
+
+	// pause is the silence before the last exchange that the client began, and pauseEnd is its end.
+	// A stream of the app sets both to zero.
+	pause, pauseEnd time.Duration
 }
 
 // record notes bytes that have just passed. silence is the time since the last ones.
 func (e *exchange) record(now, silence time.Duration, up, down uint64) {
-	if silence >= exchangeGap {
+	paused := silence >= exchangeGap
+	switch {
+	case paused && up > 0:
+		e.pause, e.pauseEnd = silence, now
+	case paused && !e.begun: // the app continues unasked
+		e.pause, e.pauseEnd = 0, 0
+	}
+	if paused || up > receiptSize { // a first request follows the handshake without a pause
 		e.begun, e.replied = up > 0, 0
 	}
+	e.asked = up > 0
 	e.replied += down
-	if e.asked = up > 0; e.asked {
-		e.askedAt = now
-	}
 }
 
-// mayBeReceipt reports whether the app has at once sent so little that its answer may still follow.
-func (e *exchange) mayBeReceipt() bool { return e.begun && e.replied <= receiptSize }
+// shutdownLimit returns how long the connection may be idle in a relay that has stopped listening.
+//
+// The end of a term has no such rule: there new clients wait for each connection that stays.
+func (e *exchange) shutdownLimit(stoppedAt time.Duration) time.Duration {
+	switch {
+	case e.begun && e.replied <= receiptSize: // the answer may still follow
+		return receiptIdle
+	case e.pauseEnd > stoppedAt: // this client would keep its connection until SIGKILL cuts a request
+		return min(shutdownIdle, e.pause/2)
+	}
+	return shutdownIdle
+}
