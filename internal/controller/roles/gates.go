@@ -43,7 +43,7 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 		p.setGate(c, true, commandStarted, remembered)
 	case failed.reason != "":
 		p.setGate(c, false, failed.reason, remembered)
-		p.failures[c.UID] = failed.text
+		p.failures[c.UID] = failed.explain(u, c)
 	case state == commandNotTried && (c.active || c.onTrial()):
 		p.setGate(c, false, commandOnTrial, remembered)
 	default:

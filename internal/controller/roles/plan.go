@@ -43,7 +43,7 @@ type facts struct {
 type plan struct {
 	lower       map[types.UID]string // the reason for each Pod; other Pods get their own priority back
 	conditions  map[types.UID]corev1.PodCondition
-	failures    map[types.UID]string      // how the Pod itself has failed its trial
+	failures    map[types.UID]string      // how the Pod itself has failed its trial, and what follows
 	trials      map[types.UID]trialRecord // the records that change
 	interrupted map[types.UID]string      // the event about a new interruption
 	relieve     map[types.UID]string      // the name of the holder that a standby relieves

@@ -89,6 +89,18 @@ func (p *planner) passingSince(c candidate) time.Time {
 // failure is how a Pod has failed. It is zero if the Pod has not.
 type failure struct{ reason, text string }
 
+// explain adds what follows from the failure. It is empty if the failure has no text.
+func (f failure) explain(u update, c candidate) string {
+	switch {
+	case f.text == "":
+		return ""
+	case len(u.fallbacks) == 0:
+		return f.text + ". No Pod of a working revision can take over. This Pod becomes Ready when its command works"
+	}
+	return fmt.Sprintf("%s. The rollout waits, and a Pod of the old revision keeps the role: fix the command or roll "+
+		"back. To try this revision again, run kubectl delete pod --namespace %s %s", f.text, c.Namespace, c.Name)
+}
+
 // failureOf finds a Pod's own failure, or the end of all repeats. The Pod's status or its condition
 // remembers a failure, because a standby passes its probes again.
 func (p *planner) failureOf(u update, c candidate) failure {

@@ -2,6 +2,7 @@ package roles
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -147,6 +148,20 @@ func TestTrialNeedsReadiness(t *testing.T) {
 			}
 			expectPlanOf(t, f, want)
 		})
+	}
+}
+
+func TestAFailurePromisesAnOldRevisionOnlyIfThereIsOne(t *testing.T) {
+	failed := podNamed("new", ofRevision("r2"), able, probed, gated(""), activeFor(28*time.Second), unready)
+	for want, others := range map[string][]*corev1.Pod{
+		"the old revision keeps the role": {podNamed("old", ofRevision("r1"), able, gated(commandWorks))},
+		"becomes Ready when its command":  nil,
+	} {
+		f := facts{newest: newestIs("r2", 0), roleLabel: annotations.Role, now: today}
+		f.pods = cached(t, append(others, failed)...)
+		if got := makePlan(f).failures[failed.UID]; !strings.Contains(got, want) {
+			t.Errorf("beside %d old Pods, the event is %q, want %q in it", len(others), got, want)
+		}
 	}
 }
 

@@ -83,9 +83,7 @@ func (s situation) addPlan(w *write) {
 	}
 	if text := s.plan.failures[pod.UID]; text != "" && w.condition != nil &&
 		w.condition.Reason != commandCondition(pod).Reason {
-		w.notify(corev1.EventTypeWarning, "CommandFailed", "HandOver", fmt.Sprintf(
-			"%s. The rollout waits, and a Pod of the old revision keeps the role: fix the command or roll back. "+
-				"To try this revision again, run kubectl delete pod --namespace %s %s", text, pod.Namespace, pod.Name))
+		w.notify(corev1.EventTypeWarning, "CommandFailed", "HandOver", text)
 	}
 	if record, changes := s.plan.trials[pod.UID]; changes {
 		w.annotations[annotations.Trial] = record.String()
