@@ -73,7 +73,7 @@ func TestEachOtherTimeToStopFollowsFromTheCode(t *testing.T) {
 	worker, server := timeToStop(usual, false), timeToStop(usual, true)
 	phrases := map[string][]string{
 		"README.md":           {"your app has [" + worker + " to stop"},
-		"docs/lifecycle.md":   {"within the *stop budget* of " + seconds(usual.StopBudget)},
+		"docs/lifecycle.md":   {"within the stop budget of " + seconds(usual.StopBudget)},
 		"docs/performance.md": {"a worker has " + timeToStop(fast, false) + " to stop"},
 		"docs/recipes.md": {
 			"the command has only [" + worker + " to stop", "the app has only [" + server + " to stop",
