@@ -60,6 +60,7 @@ func uninstall(ctx context.Context) {
 	now, kept := metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "app.kubernetes.io/part-of=podlease"}
 	admission := client.AdmissionregistrationV1()
 	Expect(client.RbacV1().ClusterRoles().DeleteCollection(ctx, now, kept)).To(Succeed())
+	Expect(client.SchedulingV1().PriorityClasses().DeleteCollection(ctx, now, kept)).To(Succeed())
 	Expect(admission.ValidatingAdmissionPolicyBindings().DeleteCollection(ctx, now, kept)).To(Succeed())
 	Expect(admission.ValidatingAdmissionPolicies().DeleteCollection(ctx, now, kept)).To(Succeed())
 }
