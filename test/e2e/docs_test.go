@@ -24,6 +24,7 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 		DeferCleanup(func(ctx context.Context) {
 			kubectl(ctx, "delete", "deployment,service", "counter", "hello", "--ignore-not-found")
 			uninstall(ctx)
+			restoreImages(ctx)
 		})
 	}, NodeTimeout(timeout))
 

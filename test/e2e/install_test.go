@@ -65,6 +65,14 @@ func uninstall(ctx context.Context) {
 	Expect(admission.ValidatingAdmissionPolicies().DeleteCollection(ctx, now, kept)).To(Succeed())
 }
 
+// restoreImages takes the tag dev back from the images of make install, which have another version.
+func restoreImages(ctx context.Context) {
+	GinkgoHelper()
+	if cluster.isOwn() {
+		shell(ctx, `hack/deliver load "$(kubectl config current-context)" build/images/*.tar`)
+	}
+}
+
 // rolledOut waits until an update of the release's objects is complete.
 func rolledOut(ctx context.Context, objects ...string) {
 	GinkgoHelper()

@@ -23,6 +23,7 @@ var _ = Describe("make install", Label("recipes", "install"), ownCluster, Ordere
 		DeferCleanup(func(ctx context.Context) {
 			kubectl(ctx, "delete", "deployment", "counter", "--ignore-not-found")
 			uninstall(ctx)
+			restoreImages(ctx)
 		})
 	}, NodeTimeout(timeout))
 
