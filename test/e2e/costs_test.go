@@ -30,15 +30,34 @@ const (
 	restarts  = 20
 	// handOverLimit limits the time without an active Pod in a planned hand-over.
 	handOverLimit = 1500 * time.Millisecond
+	// If the kubelet signals the sidecar as late after its hook as looksForced, the deletion may be a
+	// forced one. The sidecar then waits up to forcedWait for the app's SIGKILL. On a busy machine, even
+	// an app that exits at once can take that long.
+	looksForced = 750 * time.Millisecond
+	forcedWait  = 2 * time.Second
 )
 
 // cost is the effect of an event on a workload.
 type cost struct {
 	without time.Duration // total time without an active Pod
 	terms   int           // number of new terms
+	forced  int           // number of ends that looked forced
 }
 
-func (c cost) String() string { return c.without.Round(time.Millisecond).String() }
+func (c cost) String() string {
+	return c.without.Round(time.Millisecond).String() + strings.Repeat(" (looked forced)", c.forced)
+}
+
+// expectPlanned fails if a cost is too high for a planned hand-over, or if most ends looked forced.
+func expectPlanned(all []cost) {
+	GinkgoHelper()
+	forced := 0
+	for _, c := range all {
+		forced += c.forced
+		Expect(c.without).To(BeNumerically("<=", handOverLimit+time.Duration(c.forced)*forcedWait), "of %v", all)
+	}
+	Expect(forced).To(BeNumerically("<=", len(all)/2), "too many ends looked forced: %v", all)
+}
 
 // cost returns the cost since the given time. The answers are 10 ms apart, so each time without an
 // active Pod is up to 20 ms too long.
@@ -49,6 +68,9 @@ func (v *view) cost(since time.Duration) (c cost) {
 		if last.Answers > 0 && !sameTerm && run.First.Received > since {
 			c.without += max(0, run.First.Received-last.Last.Sent)
 			c.terms++
+			if last.ShuttingDown.Received-last.Last.Sent >= looksForced {
+				c.forced++
+			}
 		}
 		if run.Last.Sent > last.Last.Sent {
 			last = run
@@ -57,19 +79,18 @@ func (v *view) cost(since time.Duration) (c cost) {
 	return c
 }
 
-// reportSpread reports the median, the 90th percentile and the maximum, and returns the maximum.
-func reportSpread(event string, all []cost) time.Duration {
+// reportSpread reports the median, the 90th percentile and the maximum.
+func reportSpread(event string, all []cost) {
 	slices.SortFunc(all, func(a, b cost) int { return int(a.without - b.without) })
-	terms := 0
+	terms, forced := 0, 0
 	for _, c := range all {
-		terms += c.terms
+		terms, forced = terms+c.terms, forced+c.forced
 	}
 	at := func(part float64) time.Duration {
 		return all[int(part*float64(len(all)-1)+0.5)].without.Round(time.Millisecond)
 	}
-	report("time without an active Pod, "+event, "median %v, p90 %v, max %v; %d terms began",
-		at(0.5), at(0.9), at(1), terms)
-	return at(1)
+	report("time without an active Pod, "+event, "median %v, p90 %v, max %v; %d terms began, %d ends looked forced",
+		at(0.5), at(0.9), at(1), terms, forced)
 }
 
 func specsOfCosts(ns string) {
@@ -94,9 +115,10 @@ func specsOfCosts(ns string) {
 			w.rolledOut(ctx, "deployment")
 		})
 		v.expectExclusion()
-		longest := max(reportSpread(fmt.Sprintf("%d deletions of the active Pod", deletions), deleted),
-			reportSpread(fmt.Sprintf("%d rolling restarts", restarts), restarted))
-		Expect(longest).To(BeNumerically("<=", handOverLimit), "deletions %v\nrestarts %v", deleted, restarted)
+		reportSpread(fmt.Sprintf("%d deletions of the active Pod", deletions), deleted)
+		reportSpread(fmt.Sprintf("%d rolling restarts", restarts), restarted)
+		expectPlanned(deleted)
+		expectPlanned(restarted)
 	}, SpecTimeout(20*time.Minute))
 
 	specsOfEvents(ns)

@@ -21,11 +21,7 @@ import (
 var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 	BeforeAll(func(ctx context.Context) {
 		uninstall(ctx) // if an earlier run was interrupted
-		DeferCleanup(func(ctx context.Context) {
-			kubectl(ctx, "delete", "deployment,service", "counter", "hello", "--ignore-not-found")
-			uninstall(ctx)
-			restoreImages(ctx)
-		})
+		DeferCleanup(undoMakeInstall)
 	}, NodeTimeout(timeout))
 
 	It("installs podlease in the README, and one replica of its manifest works", smoke, func(ctx context.Context) {

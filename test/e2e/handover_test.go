@@ -4,9 +4,7 @@ import (
 	"context"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
 
@@ -58,19 +56,40 @@ func specsOfHandOvers() {
 		w.serve(ctx)
 		v := w.watch(ctx)
 		w.rolledOut(ctx, "deployment")
-		var gaps []time.Duration
+		var gaps []cost
 		for range 6 {
 			w.waitRunning(ctx, 3)
-			from := v.active(ctx)
+			from, start := v.active(ctx), boottime.Now()
 			w.kubectl(ctx, "delete", "pod", from.Candidate, "--wait=false")
-			to := v.active(ctx, from.Candidate)
-			gaps = append(gaps, (to.First.Sent - v.termEnd(from).Last.Received).Round(time.Millisecond))
+			v.active(ctx, from.Candidate)
+			gaps = append(gaps, v.cost(start))
 			w.rolledOut(ctx, "deployment")
 		}
 		report("times without an active Pod", "%v", gaps)
-		Expect(gaps).To(HaveEach(BeNumerically("<=", 1500*time.Millisecond)))
+		expectPlanned(gaps)
 		v.expectExclusion()
 	}, SpecTimeout(3*timeout))
+
+	It("another Pod is active within 3.5 s after the deletion of an app that needs a second to end",
+		func(ctx context.Context) {
+			w := workload{ns, "slow-end"}
+			template := w.template("inject", "true")
+			app := &template.Spec.Containers[0]
+			app.Image, app.ReadinessProbe = "busybox:1.37", nil
+			app.Command = []string{"sh", "-c", `trap "sleep 1; exit" TERM; sleep 600 & wait`}
+			w.deployTemplate(ctx, 2, template)
+			w.serve(ctx)
+			v := w.watch(ctx)
+			w.waitReady(ctx, 2)
+			from, start := v.active(ctx), boottime.Now()
+			w.kubectl(ctx, "delete", "pod", from.Candidate, "--wait=false")
+			to := v.active(ctx, from.Candidate)
+			c := v.cost(start)
+			report("time without an active Pod", "%v", c)
+			Expect(to.First.Received-start).To(BeNumerically(">", time.Second), "the old app still ran")
+			Expect(c.without).To(BeNumerically("<=", handOverLimit+forcedWait))
+			v.expectExclusion()
+		}, SpecTimeout(3*timeout))
 
 	It("the pause of a step-down begins when the lease is released", func(ctx context.Context) {
 		w := workload{ns, "stepping"}
@@ -92,13 +111,7 @@ func (w workload) deployBroken(ctx context.Context, lock string, breakApp func(*
 	GinkgoHelper()
 	template := w.template("inject", "true", "on-loss", "exec", "lock", lock)
 	breakApp(&template.Spec.Containers[0])
-	_, err := client.AppsV1().Deployments(w.namespace).Create(ctx, &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: w.name},
-		Spec: appsv1.DeploymentSpec{
-			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": w.name}}, Template: template,
-		},
-	}, metav1.CreateOptions{})
-	Expect(err).NotTo(HaveOccurred())
+	w.deployTemplate(ctx, 1, template)
 }
 
 // waitSidecar waits until the sidecar of the workload's only Pod runs, and the kubelet has tried to

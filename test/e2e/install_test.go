@@ -65,9 +65,12 @@ func uninstall(ctx context.Context) {
 	Expect(admission.ValidatingAdmissionPolicies().DeleteCollection(ctx, now, kept)).To(Succeed())
 }
 
-// restoreImages takes the tag dev back from the images of make install, which have another version.
-func restoreImages(ctx context.Context) {
+// undoMakeInstall removes the release and the Deployments and Services of the manual. make install
+// has moved the tag dev to images of another version, so the other specs' images are loaded again.
+func undoMakeInstall(ctx context.Context) {
 	GinkgoHelper()
+	kubectl(ctx, "delete", "deployment,service", "counter", "hello", "--ignore-not-found")
+	uninstall(ctx)
 	if cluster.isOwn() {
 		shell(ctx, `hack/deliver load "$(kubectl config current-context)" build/images/*.tar`)
 	}
@@ -165,12 +168,17 @@ func (w workload) serve(ctx context.Context) {
 
 func (w workload) deploy(ctx context.Context, replicas int32, pairs ...string) {
 	GinkgoHelper()
+	w.deployTemplate(ctx, replicas, w.template(pairs...))
+}
+
+func (w workload) deployTemplate(ctx context.Context, replicas int32, template corev1.PodTemplateSpec) {
+	GinkgoHelper()
 	_, err := client.AppsV1().Deployments(w.namespace).Create(ctx, &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: w.name},
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": w.name}},
-			Template: w.template(pairs...),
+			Template: template,
 		},
 	}, metav1.CreateOptions{})
 	Expect(err).NotTo(HaveOccurred())

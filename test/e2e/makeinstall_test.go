@@ -20,11 +20,7 @@ var _ = Describe("make install", Label("recipes", "install"), ownCluster, Ordere
 	BeforeAll(func(ctx context.Context) {
 		cluster.skipUnlessOwn()
 		uninstall(ctx) // if an earlier run was interrupted
-		DeferCleanup(func(ctx context.Context) {
-			kubectl(ctx, "delete", "deployment", "counter", "--ignore-not-found")
-			uninstall(ctx)
-			restoreImages(ctx)
-		})
+		DeferCleanup(undoMakeInstall)
 	}, NodeTimeout(timeout))
 
 	DescribeTable("stops with one error before it builds", func(ctx context.Context, name, argument, want string) {

@@ -22,6 +22,7 @@ type Conn struct {
 type Answer struct {
 	Status int
 	Header http.Header
+	Body   []byte
 	// Received is the time of CLOCK_BOOTTIME at which the header was read.
 	Received time.Duration
 }
@@ -43,6 +44,6 @@ func (c *Conn) Receive() (Answer, error) {
 	}
 	received := boottime.Now()
 	defer response.Body.Close()
-	_, err = io.Copy(io.Discard, response.Body)
-	return Answer{Status: response.StatusCode, Header: response.Header, Received: received}, err
+	body, err := io.ReadAll(response.Body)
+	return Answer{Status: response.StatusCode, Header: response.Header, Body: body, Received: received}, err
 }

@@ -25,7 +25,10 @@ type Run struct {
 	// FirstInactive is the first answer "not active" after the run, or zero if there is none yet.
 	// Missing answers may lie between.
 	FirstInactive Sample
-	Answers       int
+	// ShuttingDown is the first answer after the run which says that the candidate has got SIGTERM.
+	// It is zero if the candidate has exited too quickly for that.
+	ShuttingDown Sample
+	Answers      int
 }
 
 func (r Run) String() string {

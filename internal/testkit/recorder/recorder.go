@@ -3,7 +3,9 @@
 package recorder
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 // answerTimeout limits the wait for one answer. After it, the recorder opens a new connection:
@@ -187,36 +190,47 @@ func dialWithTimeout(ctx context.Context, dial Dial) (net.Conn, error) {
 
 // askRepeatedly asks over one connection until that fails or ctx ends.
 func (r *Recorder) askRepeatedly(ctx context.Context, c *candidate, conn *Conn) {
-
 	for next := boottime.Now(); ctx.Err() == nil; {
 		_ = conn.SetDeadline(time.Now().Add(answerTimeout))
-		sample, token, active, err := ask(conn)
+		sample, said, err := ask(conn)
 		if err != nil {
 			return
 		}
-		r.note(c, sample, token, active)
+		r.note(c, sample, said)
 		next = max(next+r.interval, sample.Received)
 		sleep(ctx, next-boottime.Now())
 	}
 }
 
+// statement is what a candidate says in one answer.
+type statement struct {
+	token                uint64 // 0 with fencing off
+	active, shuttingDown bool
+}
+
 // ask sends one request and reads the answer.
-func ask(conn *Conn) (s Sample, token uint64, active bool, err error) {
+func ask(conn *Conn) (s Sample, said statement, err error) {
 	s.Sent = boottime.Now()
 	if err := conn.Send(http.MethodGet, "/leader"); err != nil {
-		return s, 0, false, err
+		return s, said, err
 	}
 	answer, err := conn.Receive()
 	if err != nil {
-		return s, 0, false, err
+		return s, said, err
 	}
 	s.Received = answer.Received
-	token, _ = strconv.ParseUint(answer.Header.Get("Podlease-Fencing-Token"), 10, 64) // 0 with fencing off
-	return s, token, answer.Status == http.StatusOK, nil
+	said.token, _ = strconv.ParseUint(answer.Header.Get("Podlease-Fencing-Token"), 10, 64)
+	said.active = answer.Status == http.StatusOK
+	var body struct {
+		State election.State `json:"state"`
+	}
+	said.shuttingDown = !said.active && json.Unmarshal(answer.Body, &body) == nil &&
+		body.State == election.StateShuttingDown
+	return s, said, nil
 }
 
 // note adds an answer to the history of a candidate.
-func (r *Recorder) note(c *candidate, s Sample, token uint64, active bool) {
+func (r *Recorder) note(c *candidate, s Sample, said statement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.unwatched {
@@ -226,16 +240,20 @@ func (r *Recorder) note(c *candidate, s Sample, token uint64, active bool) {
 		c.longest, c.watched = max(c.longest, s.Sent-c.last.Sent), c.watched+s.Sent-c.last.Sent
 	}
 	c.answers, c.last = c.answers+1, s
-	if !active {
-		if n := len(c.runs); n > 0 && c.runs[n-1].FirstInactive == (Sample{}) {
-			c.runs[n-1].FirstInactive = s
+	if !said.active {
+		if len(c.runs) > 0 {
+			run := &c.runs[len(c.runs)-1]
+			run.FirstInactive = cmp.Or(run.FirstInactive, s)
+			if said.shuttingDown {
+				run.ShuttingDown = cmp.Or(run.ShuttingDown, s)
+			}
 		}
 		r.end(c)
 		return
 	}
-	if !c.open || c.runs[len(c.runs)-1].Token != token {
+	if !c.open || c.runs[len(c.runs)-1].Token != said.token {
 		r.end(c)
-		c.runs, c.open = append(c.runs, Run{Candidate: c.name, Token: token, First: s}), true
+		c.runs, c.open = append(c.runs, Run{Candidate: c.name, Token: said.token, First: s}), true
 		r.notifyWaiters()
 	}
 	run := &c.runs[len(c.runs)-1]
