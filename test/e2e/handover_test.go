@@ -70,13 +70,13 @@ func specsOfHandOvers() {
 		v.expectExclusion()
 	}, SpecTimeout(3*timeout))
 
-	It("another Pod is active within 3.5 s after the deletion of an app that needs a second to end",
+	It("another Pod is active within 3.5 s after the deletion of an app that needs 1.4 s to end",
 		func(ctx context.Context) {
 			w := workload{ns, "slow-end"}
 			template := w.template("inject", "true")
 			app := &template.Spec.Containers[0]
 			app.Image, app.ReadinessProbe = "busybox:1.37", nil
-			app.Command = []string{"sh", "-c", `trap "sleep 1; exit" TERM; sleep 600 & wait`}
+			app.Command = []string{"sh", "-c", `trap "sleep 1.4; exit" TERM; sleep 600 & wait`}
 			w.deployTemplate(ctx, 2, template)
 			w.serve(ctx)
 			v := w.watch(ctx)
@@ -86,7 +86,7 @@ func specsOfHandOvers() {
 			to := v.active(ctx, from.Candidate)
 			c := v.cost(start)
 			report("time without an active Pod", "%v", c)
-			Expect(to.First.Received-start).To(BeNumerically(">", time.Second), "the old app still ran")
+			Expect(to.First.Received-start).To(BeNumerically(">", 1400*time.Millisecond), "the old app still ran")
 			Expect(c.without).To(BeNumerically("<=", handOverLimit+forcedWait))
 			v.expectExclusion()
 		}, SpecTimeout(3*timeout))
