@@ -2,6 +2,7 @@ package recorder_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -11,15 +12,22 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/recorder"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 // fake is a candidate. It is active unless its token is 0.
-type fake struct{ token atomic.Uint64 }
+type fake struct {
+	token     atomic.Uint64
+	signalled atomic.Bool // it has got SIGTERM
+}
 
 func (f *fake) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	token := f.token.Load()
 	if token == 0 {
 		w.WriteHeader(http.StatusServiceUnavailable)
+		if f.signalled.Load() {
+			_, _ = fmt.Fprintf(w, `{"state":%q}`, election.StateShuttingDown)
+		}
 		return
 	}
 	w.Header().Set("Podlease-Fencing-Token", strconv.FormatUint(token, 10))
@@ -77,6 +85,33 @@ func TestHandOverMakesTwoRunsThatDoNotOverlap(t *testing.T) {
 	// Compare only when the answers arrived: b may have been asked before a stopped.
 	if end := runs[0].FirstInactive; end.Sent < runs[0].Last.Received || end.Received > runs[1].First.Received {
 		t.Errorf("a's run ended with the answer of %v, want one after %v and before b's first", end, runs[0])
+	}
+}
+
+func TestARunNotesTheFirstAnswerAfterSIGTERM(t *testing.T) {
+	a := &fake{}
+	a.token.Store(1)
+	r := watch(t, map[string]*fake{"a": a})
+	wait(t, r, "a", 1, 1)
+	var none recorder.Sample
+	until := func(done func(recorder.Run) bool) recorder.Run {
+		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
+			if runs := r.Runs(); done(runs[len(runs)-1]) {
+				return runs[len(runs)-1]
+			}
+		}
+		t.Fatalf("the recorder has not noted the answer: %v", r.Runs())
+		return recorder.Run{}
+	}
+	a.token.Store(0)
+	if run := until(func(run recorder.Run) bool { return run.FirstInactive != none }); run.ShuttingDown != none {
+		t.Errorf("shutting down since %v, before SIGTERM", run.ShuttingDown)
+	}
+	a.signalled.Store(true)
+	first := until(func(run recorder.Run) bool { return run.ShuttingDown != none }).ShuttingDown
+	time.Sleep(20 * time.Millisecond) // more answers
+	if runs := r.Runs(); runs[len(runs)-1].ShuttingDown != first {
+		t.Errorf("shutting down since %v, want the first such answer, %v", runs[len(runs)-1].ShuttingDown, first)
 	}
 }
 
