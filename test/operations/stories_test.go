@@ -16,14 +16,15 @@ import (
 // TestStories runs fixed operations, after which a workload under podlease must go on like the control.
 func TestStories(t *testing.T) {
 	c := openCluster(t)
-	slow := worker
-	slow.StartSeconds = 15
+	slow, alone := worker, cron
+	slow.StartSeconds, alone.Alone = 15, true
 	for _, s := range []struct {
 		name     string
 		workload workload
 		tell     func(*run, workload)
 	}{
 		{"an evicted run is repeated", cron, evictedRun},
+		{"an evicted run of a single CronJob is repeated", alone, evictedRun},
 		{"a cordon spares the holder while the standby is dead", worker, cordonBesideDeadStandby},
 		{"a dead holder leaves the Service of a gated workload", gated, deadGatedHolder},
 		{"a holder without a kubelet hands over", worker, holderWithoutKubelet},
@@ -79,6 +80,7 @@ func (r *run) nextWriter(w workload) (pod corev1.Pod) {
 
 func evictedRun(r *run, w workload) {
 	pod := r.nextWriter(w)
+	sleep(r.t.Context(), 5*time.Second) // the Pod's start no longer keeps the Job controller looking
 	r.evict(pod)
 	r.Eventually(func() []string { return r.view.Load().completeJobs() }).WithTimeout(2 * time.Minute).
 		Should(ContainElement(pod.Labels["batch.kubernetes.io/job-name"]))

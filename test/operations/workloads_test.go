@@ -5,7 +5,7 @@ import (
 	"text/template"
 )
 
-// workload is a Deployment, or two CronJobs with one lock. testdata/workload.yaml is its manifest.
+// workload is a Deployment, or CronJobs with one lock. testdata/workload.yaml is its manifest.
 type workload struct {
 	Name, Command string
 	// Annotations is empty for the control, which runs without podlease.
@@ -13,8 +13,10 @@ type workload struct {
 	// Selector is that of its Service. It is empty for a workload without one.
 	Selector string
 	// Important Pods outrank the batch that fills the cluster.
-	Important    bool
-	Gated, Cron  bool
+	Important   bool
+	Gated, Cron bool
+	// Alone omits the second CronJob, which can do a run that the first has lost.
+	Alone        bool
 	StartSeconds int
 	Journal      string
 }
@@ -36,8 +38,11 @@ func (w workload) singleton() bool { return w.Annotations != "" }
 
 // CronJobs returns their names.
 func (w workload) CronJobs() []string {
-	if !w.Cron {
+	switch {
+	case !w.Cron:
 		return nil
+	case w.Alone:
+		return []string{w.Name}
 	}
 	return []string{w.Name + "-east", w.Name + "-west"}
 }

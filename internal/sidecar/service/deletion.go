@@ -1,6 +1,11 @@
 package service
 
-import "context"
+import (
+	"context"
+
+	"github.com/podlease/podlease/internal/base/logging"
+	"github.com/podlease/podlease/internal/sidecar/podinfo"
+)
 
 // followDeletion gives the candidate the real grace period of a deleted Pod. It matters to an app
 // with a preStop hook, which may fill that period, and to a command and a forwarder, which finish
@@ -31,5 +36,23 @@ func (s *sidecar) readGrace(ctx context.Context) {
 		s.log.V(1).Info("the sidecar counts with --grace-period", "reason", err.Error())
 	case grace > 0:
 		s.candidate.SetGracePeriod(grace)
+	}
+}
+
+// jobLabel is on each Pod of a Job.
+const jobLabel = "batch.kubernetes.io/job-name"
+
+// outlastCount keeps the deleted Pod of a Job alive until the Job has counted it as failed. Otherwise,
+// an interrupted command that exits at once with code 0 would complete the Job. Call it after the
+// release, so that the next Pod does not wait.
+func (s *sidecar) outlastCount(ctx context.Context) {
+	if s.kubernetes == nil || s.opt.PodinfoDir == "" {
+		return
+	}
+	if pod, _ := (&podinfo.Watch{Dir: s.opt.PodinfoDir, Log: s.log}).Poll(); pod.Labels[jobLabel] == "" {
+		return
+	}
+	if err := s.kubernetes.publisher.AwaitCount(ctx); err != nil {
+		logging.Warn(s.log, "the Job may not repeat an interrupted run", "reason", err.Error())
 	}
 }

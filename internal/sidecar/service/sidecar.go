@@ -180,6 +180,7 @@ func (s *sidecar) run(ctx context.Context) error {
 	if s.forwarder != nil && err == nil {
 		s.forwarder.Linger(s.opt.ForwardLinger, s.expectsHolder)
 	}
+	s.outlastCount(helperCtx)
 	end()
 	helpers.Wait()
 	s.close()

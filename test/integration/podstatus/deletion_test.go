@@ -3,8 +3,10 @@ package podstatus_test
 import (
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -44,6 +46,30 @@ var _ = It("podlease exec learns the grace period of a deletion", func(ctx SpecC
 		reply, err := sidecar.Get(ctx, "/v1/leadership")
 		return reply.Header.Get("Podlease-Grace-Period"), err
 	}).Should(Equal("10m0s"))
+}, SpecTimeout(time.Minute))
+
+var _ = It("The deleted Pod of a Job releases its lease, and ends when the Job has counted it", func(ctx SpecContext) {
+	const name = "orders-0"
+	w := &workload{
+		namespace: newNamespace(ctx), redis: redistest.URLs(redistest.Cluster(GinkgoTB(), 1)),
+		sidecars: map[string]*sidecartest.Sidecar{}, args: map[string][]string{},
+	}
+	w.addPod(ctx, w.createPod(ctx, name, func(p *corev1.Pod) {
+		p.Labels[batchv1.JobNameLabel], p.Finalizers = "orders", []string{batchv1.JobTrackingFinalizer}
+	}), "--ttl=30s", "--native-sidecar")
+	sidecar := w.sidecars[w.active(ctx)]
+	w.add(ctx, "orders-1", "--ttl=30s")
+	deleteWithGrace(ctx, w, name, 30)
+	sidecar.Terminate()
+	w.active(ctx, name)
+	Consistently(ctx, func() error {
+		_, err := sidecar.Get(ctx, "/v1/leadership")
+		return err
+	}).WithTimeout(time.Second).Should(Succeed())
+	Expect(admin.CoreV1().Pods(w.name).Patch(ctx, name, types.MergePatchType,
+		[]byte(`{"metadata": {"finalizers": null}}`), metav1.PatchOptions{})).Error().NotTo(HaveOccurred())
+	Expect(sidecar.ExitCode(ctx)).To(BeZero())
+	Expect(sidecar.Output()).NotTo(ContainSubstring("may not repeat"))
 }, SpecTimeout(time.Minute))
 
 func deleteWithGrace(ctx SpecContext, w *workload, name string, seconds int64) {

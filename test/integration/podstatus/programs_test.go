@@ -51,8 +51,13 @@ func newWorkload(ctx context.Context, flags ...string) *workload {
 
 func (w *workload) add(ctx context.Context, name string, flags ...string) {
 	GinkgoHelper()
-	pod := w.createPod(ctx, name)
-	info := GinkgoT().TempDir()
+	w.addPod(ctx, w.createPod(ctx, name), flags...)
+}
+
+// addPod starts the sidecar of a Pod that exists.
+func (w *workload) addPod(ctx context.Context, pod *corev1.Pod, flags ...string) {
+	GinkgoHelper()
+	name, info := pod.Name, GinkgoT().TempDir()
 	writePodinfo(info, pod)
 	runUntilSpecEnds(func(ctx context.Context) { kubelet(ctx, pod, info) })
 	credentials := GinkgoT().TempDir()
