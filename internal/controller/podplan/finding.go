@@ -28,6 +28,7 @@ const (
 	LeaseNotObeyed   FindingKind = "lease-not-obeyed"
 	PartInStandby    FindingKind = "part-in-standby"
 	CapabilitiesLost FindingKind = "capabilities-lost"
+	RunLost          FindingKind = "run-lost"
 	ReadinessIgnored FindingKind = "load-balancer-ignores-readiness"
 
 	BypassesForwarder FindingKind = "service-bypasses-forwarder"

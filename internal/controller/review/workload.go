@@ -110,7 +110,7 @@ func Check(w Workload, settings injection.Settings, services ...*corev1.Service)
 		return result
 	}
 	result.Warnings = slices.Concat(result.Warnings, podplan.Texts(w.Unobeyed(cluster)), w.healthWarnings())
-	result.Hints = podplan.Texts(w.serviceHints(cluster))
+	result.Hints = podplan.Texts(append(w.serviceHints(cluster), w.runHints()...))
 	result.Hints = append(result.Hints, podplan.Texts(injection.MeshFindings(trial.Pod, services...))...)
 	if refused := cmp.Or(w.checkReadiness(), w.checkRun()); refused != nil {
 		result.Refusal = fmt.Errorf("podlease: %w", w.Blame(refused, w.Path.Child("metadata")))
