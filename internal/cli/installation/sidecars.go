@@ -25,9 +25,9 @@ import (
 const startTime = time.Minute
 
 func (e *examination) sidecars(context.Context) (fit string, err error) {
-	var stopped, silent []string   // Pods
-	var stopReason, failure string // an example for each list
-	ports := map[string]bool{}     // of the silent ones
+	var stopped, silent, stranded []string // Pods
+	var stopReason, failure string         // an example for the first two lists
+	ports := map[string]bool{}             // of the silent ones
 	answered, starting := 0, 0
 	for i, c := range e.candidates {
 		err := e.answers[i].Err
@@ -35,8 +35,10 @@ func (e *examination) sidecars(context.Context) (fit string, err error) {
 		case err == nil:
 			answered++
 		case c.Sidecar == nil, apierrors.IsForbidden(err):
+		case podview.Stranded(c.Pod):
+			stranded = append(stranded, onMachine(c))
 		case reason == "":
-			silent, failure, ports[c.Port()] = append(silent, c.ID()), err.Error(), true
+			silent, failure, ports[c.Port()] = append(silent, onMachine(c)), err.Error(), true
 		case time.Since(c.CreationTimestamp.Time) > startTime:
 			stopped, stopReason = append(stopped, c.ID()), reason
 		default:
@@ -47,9 +49,13 @@ func (e *examination) sidecars(context.Context) (fit string, err error) {
 		e.report(sidecarDoesNotRun, survey.Warning, "read the Pod's events: kubectl describe pod",
 			"the sidecar does not run in %s: %s", some(stopped), stopReason)
 	}
+	if len(stranded) > 0 {
+		e.report(sidecarDoesNotAnswer, survey.Warning, "repair the machine: kubectl get nodes shows its state",
+			"the sidecar does not answer in %s: the machine's kubelet is silent too", some(stranded))
+	}
 	if len(silent) > 0 {
 		e.report(sidecarDoesNotAnswer, survey.Warning,
-			"let the API server reach port "+some(slices.Sorted(maps.Keys(ports)))+
+			"if the machine runs, let the API server reach port "+some(slices.Sorted(maps.Keys(ports)))+
 				" of the Pods: name this number in NetworkPolicies, and check the sidecar's log",
 			"the sidecar does not answer in %s: %s", some(silent), failure)
 	}
@@ -60,6 +66,13 @@ func (e *examination) sidecars(context.Context) (fit string, err error) {
 		return "", fmt.Errorf("no sidecar answers yet, because %d Pods are starting: run doctor again", starting)
 	}
 	return fmt.Sprintf("%d of %d sidecars answer", answered, len(e.candidates)), nil
+}
+
+func onMachine(c cluster.Candidate) string {
+	if c.Spec.NodeName == "" {
+		return c.ID()
+	}
+	return c.ID() + " on " + c.Spec.NodeName
 }
 
 // secrets checks that the Secrets of waiting Pods exist. It skips running Pods, because the kubelet
@@ -98,7 +111,7 @@ func (e *examination) redisNodes(ctx context.Context) (fit string, err error) {
 		if n.Reached == n.Asked {
 			continue
 		}
-		problem, advice := n.Problem, "start the node, or fix what the message says"
+		problem, advice := n.Problem, "start that Redis server or its machine, or fix what the message says"
 		if pod := e.missingPod(ctx, n.Node); pod != nil {
 			problem = "its Pod does not exist"
 			advice = fmt.Sprintf("if somebody has scaled the StatefulSet down, run kubectl scale statefulset "+

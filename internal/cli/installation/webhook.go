@@ -235,10 +235,10 @@ func (e *examination) servedUntil(ctx context.Context) (map[string]time.Time, er
 	return found, nil
 }
 
-// controllers returns the running Pods of the controller.
+// controllers returns the Pods of the controller that run on a live machine.
 func (e *examination) controllers() []*corev1.Pod {
 	return slices.DeleteFunc(slices.Clone(e.components), func(p *corev1.Pod) bool {
-		return !isController(p) || p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil
+		return !isController(p) || p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil || podview.Stranded(p)
 	})
 }
 

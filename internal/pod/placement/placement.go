@@ -39,14 +39,12 @@ type Shared struct {
 	Pod
 	// Beside is the Redis Pod of the same quorum on the same node.
 	Beside string
-	// Size is the number of the quorum's Pods.
-	Size int
 }
 
 // Found says what is wrong.
 func (s Shared) Found() string {
-	return fmt.Sprintf("Redis Pods %s and %s of a quorum of %d run on the same node, %s: its failure costs both votes",
-		s.Beside, s.Name, s.Size, s.Node)
+	return fmt.Sprintf("Redis Pods %s and %s run on the same node, %s: its failure costs both votes",
+		s.Beside, s.Name, s.Node)
 }
 
 // Advice says what to do.
@@ -60,10 +58,6 @@ func Find(pods []Pod) []Shared {
 	pods = slices.SortedFunc(slices.Values(pods), func(a, b Pod) int {
 		return cmp.Or(strings.Compare(a.quorum, b.quorum), strings.Compare(a.Name, b.Name))
 	})
-	size := map[string]int{}
-	for _, p := range pods {
-		size[p.quorum]++
-	}
 	first := map[[2]string]string{}
 	var out []Shared
 	for _, p := range pods {
@@ -71,7 +65,7 @@ func Find(pods []Pod) []Shared {
 		switch beside, taken := first[at]; {
 		case p.Node == "":
 		case taken:
-			out = append(out, Shared{Pod: p, Beside: beside, Size: size[p.quorum]})
+			out = append(out, Shared{Pod: p, Beside: beside})
 		default:
 			first[at] = p.Name
 		}
