@@ -28,11 +28,9 @@ type deletion struct {
 func (p *Publisher) deletion(ctx context.Context) (deletion, error) {
 	ctx, cancel := context.WithTimeout(ctx, slowPatchTimeout)
 	defer cancel()
-	var answer struct {
-		Metadata deletion `json:"metadata"`
-	}
+	var answer podMetadata
 	err := p.cfg.API.Do(ctx, p.request(slowPatchTimeout, map[string]any{}, nil), &answer)
-	return answer.Metadata, err
+	return answer.Metadata.deletion, err
 }
 
 // DeletionGrace returns the grace period with which the Pod was deleted, or 0 if it has none. That

@@ -98,6 +98,7 @@ type podMetadata struct {
 	Metadata struct {
 		UID         string            `json:"uid"`
 		Annotations map[string]string `json:"annotations"`
+		deletion
 	} `json:"metadata"`
 }
 
