@@ -4,8 +4,10 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -24,6 +26,16 @@ var _ = Describe("A sidecar with --restarts-app", func() {
 		Entry("after a step-down", SpecTimeout(behaviour.Timeout), "/v1/step-down"),
 		Entry("after a pause", SpecTimeout(behaviour.Timeout), "/v1/pause"),
 	)
+
+	It("ends a crash with a code that restarts all containers", func(ctx SpecContext) {
+		active := sidecar("active", nodes(1), "--restarts-app")
+		behaviour.ExpectActive(ctx, active)
+		Expect(active.Signal(syscall.SIGABRT)).To(Succeed()) // Go's runtime ends it like a panic
+		code, err := active.ExitCode(ctx)
+		Expect(err).NotTo(HaveOccurred())
+		Expect(code).To(BeNumerically(">", 0), "the runtime, and not the signal, must end the sidecar")
+		Expect(exit.RestartsAllContainers(code)).To(BeTrue(), "the rule spares exit code %d", code)
+	}, SpecTimeout(behaviour.Timeout))
 
 	It("hands over without a restart at /v1/stopped", func(ctx SpecContext) {
 		active, standby := pair(ctx, nodes(1), "--restarts-app", "--ttl=30s")

@@ -279,7 +279,7 @@ func TestOnLossRestart(t *testing.T) {
 	}
 	if len(c.RestartPolicyRules) != 1 || c.RestartPolicyRules[0].Action != "RestartAllContainers" ||
 		c.RestartPolicyRules[0].ExitCodes.Operator != "NotIn" ||
-		!slices.Equal(c.RestartPolicyRules[0].ExitCodes.Values, []int32{0, 2, 3}) {
+		!slices.Equal(c.RestartPolicyRules[0].ExitCodes.Values, []int32{0, 3}) {
 		t.Errorf("rules %+v", c.RestartPolicyRules)
 	}
 	for _, arg := range []string{"--on-loss=exit", "--ttl=15s", "--stop-budget=4s"} {

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -56,15 +57,14 @@ func (i *injector) sidecar() corev1.Container {
 	return c
 }
 
-// restartRules restart all containers, except after a clean shutdown of the sidecar (exit code 0)
-// or an error that a restart does not fix (2 and 3). A rule for exit code 42 alone would miss a
-// killed sidecar.
+// restartRules list the codes that restart nothing else. A rule for exit code 42 alone would miss a
+// sidecar that has crashed or was killed.
 func restartRules() []corev1.ContainerRestartRule {
 	return []corev1.ContainerRestartRule{{
 		Action: corev1.ContainerRestartRuleActionRestartAllContainers,
 		ExitCodes: &corev1.ContainerRestartRuleOnExitCodes{
 			Operator: corev1.ContainerRestartRuleOnExitCodesOpNotIn,
-			Values:   []int32{0, 2, 3},
+			Values:   exit.SparedCodes(),
 		},
 	}}
 }
@@ -77,7 +77,7 @@ func (i *injector) restartEnv() []corev1.EnvVar {
 		return nil
 	}
 	return []corev1.EnvVar{
-		{Name: "PODLEASE_RESTARTS_APP", Value: annotations.True},
+		{Name: exit.RestartsAppVariable, Value: annotations.True},
 		{Name: "PODLEASE_ORDERS_FILE", Value: "/dev/shm/podlease-orders-$(POD_UID)"},
 	}
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
@@ -27,7 +29,26 @@ func Run(ctx context.Context, version string, args, env []string, stdout, stderr
 	if errors.Is(err, settings.ErrVersion) {
 		err = writeVersion(stdout, build)
 	}
-	return exit.Report(err, program, log)
+	code := exit.Report(err, program, log)
+	isHook := len(args) > 0 && (isSubcommand(args[0]) || args[0] == awaitCommand)
+	if code == exit.Settings && !isHook && slices.Contains(env, exit.RestartsAppVariable+"=true") {
+		keepErrorReadable(ctx, log)
+	}
+	return code
+}
+
+// readableFor is shorter than the sidecar's startup probe, which would kill it.
+const readableFor = 30 * time.Second
+
+// keepErrorReadable delays the exit of a sidecar whose restart rule restarts all containers. The
+// kubelet then removes them at once and applies no back-off. So neither kubectl logs nor the Pod's
+// status would show the error.
+func keepErrorReadable(ctx context.Context, stderr io.Writer) {
+	fmt.Fprintf(stderr, "%s: exiting in %v: Kubernetes then restarts all containers\n", program, readableFor)
+	select {
+	case <-time.After(readableFor):
+	case <-ctx.Done():
+	}
 }
 
 func dispatch(

@@ -2,6 +2,7 @@ package sidecarcmd
 
 import (
 	"bytes"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -9,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
@@ -200,6 +203,43 @@ func TestWrongValueGivesOneLineAndExitCode2(t *testing.T) {
 			t.Errorf("the test has no wrong value of --%s", name)
 		}
 	}
+}
+
+func TestWrongSettingsStayReadableUnderTheRestartRule(t *testing.T) {
+	rule := []string{"PODLEASE_RESTARTS_APP=true"}
+	for name, tt := range map[string]struct {
+		args, env []string
+		want      time.Duration
+	}{
+		"with the rule":       {[]string{"--lokc=a"}, rule, 30 * time.Second},
+		"without the rule":    {[]string{"--lokc=a"}, nil, 0},
+		"a hook in the Pod":   {[]string{"drain", "--lokc=a"}, rule, 0},
+		"the postStart await": {[]string{"await", "--lokc=a"}, rule, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start, stderr := time.Now(), &timedWriter{}
+				code := Run(t.Context(), "", tt.args, tt.env, io.Discard, stderr)
+				if took := time.Since(start); code != exit.Settings || took != tt.want {
+					t.Errorf("exit code %d after %v, want 2 after %v", code, took, tt.want)
+				}
+				if !strings.Contains(stderr.text, "--lokc") || stderr.last.After(start) {
+					t.Errorf("got %q after %v, want the error at once", stderr.text, stderr.last.Sub(start))
+				}
+			})
+		})
+	}
+}
+
+// timedWriter remembers its text, and the time of the last write.
+type timedWriter struct {
+	text string
+	last time.Time
+}
+
+func (w *timedWriter) Write(p []byte) (int, error) {
+	w.text, w.last = w.text+string(p), time.Now()
+	return len(p), nil
 }
 
 // withRequired adds the required flags that args do not have.
