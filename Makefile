@@ -306,7 +306,7 @@ bench-build:
 
 .PHONY: lint
 lint: $(GOLANGCI_LINT) ## Check the code, and which package imports what
-	@hack/import-rules $(GOLANGCI_LINT)
+	go test -count 1 -vet=off ./internal
 	@for m in $(MODULES); do \
 	  (cd $$m && echo "lint $$m" && $(CURDIR)/$(GOLANGCI_LINT) run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
 
