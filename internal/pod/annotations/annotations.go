@@ -9,6 +9,7 @@ const Prefix = "podlease.io/"
 const (
 	Mode          = Prefix + "mode"
 	Inject        = Prefix + "inject"
+	Standbys      = Prefix + "standbys"
 	Lock          = Prefix + "lock"
 	Quorum        = Prefix + "quorum"
 	TTL           = Prefix + "ttl"

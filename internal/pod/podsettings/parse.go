@@ -261,7 +261,7 @@ func (p *parser) checkLoss(s *Set) {
 			"needs %s: %q, because only podlease exec notices that the work has succeeded",
 			annotations.OnLoss, annotations.OnLossExec)))
 	}
-	for _, key := range []string{annotations.Wait, annotations.Command, annotations.StopSignal} {
+	for _, key := range []string{annotations.Wait, annotations.Command, annotations.StopSignal, annotations.Standbys} {
 		if s.OnLoss != annotations.OnLossExec && p.given(key) {
 			p.warnings = append(p.warnings, fmt.Sprintf("%s does nothing without %s: %q",
 				key, annotations.OnLoss, annotations.OnLossExec))

@@ -71,6 +71,8 @@ func TestErrorNamesTheKeyTheValueAndTheAllowedValues(t *testing.T) {
 		{"lock", "shop//orders", "1 to 200"},
 		{"lock", "shop/ö", "A-Z a-z 0-9"},
 		{"lock", "other/orders", `must begin with the Pod's namespace, for example "shop/orders"`},
+		{"standbys", "10", "from 0 to 9"},
+		{"standbys", "+1", "from 0 to 9"},
 		{"quorum", "us", `supported values: "default", "eu"`},
 		{"quorum", "US/1", "lower-case"},
 		{"ttl", "10", "a duration such as 10s"},

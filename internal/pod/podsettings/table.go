@@ -26,6 +26,11 @@ var table = []Key{
 		Values: []string{annotations.True, annotations.False},
 	},
 	{
+		Name: annotations.Standbys, Author: User, Builtin: "0",
+		Meaning: "With `on-loss: exec`, in a Deployment or StatefulSet: raises `replicas: 1` by this number.",
+		Allowed: "a whole number from `0` to `9`", check: checkStandbys,
+	},
+	{
 		Name: annotations.Lock, Author: User, Default: "`<namespace>/<workload>`",
 		Meaning: "The lock's name.",
 		Allowed: "1 to 200 of `A-Z a-z 0-9 . _ / -`, no `//`, no leading or trailing `/`; " +
