@@ -1,8 +1,6 @@
 package e2e_test
 
 import (
-	"context"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -176,7 +174,7 @@ func drains(a *app) {
 	first := a.server()
 	node := a.kubectl("get", "pod", first, "--output=jsonpath={.spec.nodeName}")
 	defer func() {
-		a.Expect(exec.CommandContext(context.WithoutCancel(a.ctx), "kubectl", "uncordon", node).Run()).To(Succeed())
+		a.onHost("kubectl", "uncordon", node)
 	}()
 	a.Expect(a.cost("drain", func() {
 		a.kubectl("drain", node, "--pod-selector=story=drain", "--delete-emptydir-data", "--timeout=1m")

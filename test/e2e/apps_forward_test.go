@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
 )
@@ -236,9 +235,9 @@ func probesOwnApp(a *app) {
 func (a *app) onHost(program string, args ...string) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(a.ctx), timeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, program, args...).Output()
-	a.Expect(err).NotTo(HaveOccurred(), "%s %v", program, args)
-	return strings.TrimSpace(string(out))
+	out, err := testcluster.Run(ctx, "", program, args...)
+	a.Expect(err).NotTo(HaveOccurred())
+	return out
 }
 
 func failsOverWithoutAPIServer(a *app) {

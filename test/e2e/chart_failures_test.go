@@ -5,7 +5,6 @@ import (
 	"context"
 	"os/exec"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -95,8 +95,8 @@ func specsOfFailures() {
 			// The container already has this program, which ends with code 2 at once.
 			w.kubectl(ctx, "patch", "deployment", w.name, "--type=json", `--patch=[{"op":"replace",
 				"path":"/spec/template/spec/containers/0/command","value":["/run/podlease/podlease","no-such-command"]}]`)
-			out, err := exec.CommandContext(ctx, "kubectl", "--namespace", ns, "rollout", "status", "deployment/"+w.name,
-				"--timeout=45s").CombinedOutput()
+			out, err := testcluster.Run(ctx, "", "kubectl", "--namespace", ns, "rollout", "status", "deployment/"+w.name,
+				"--timeout=45s")
 			Expect(err).To(HaveOccurred(), "the rollout is complete: %s", out)
 			Eventually(func(g Gomega) {
 				g.Expect(v.Active()).To(HaveLen(1))
@@ -157,8 +157,8 @@ func specsOfFailures() {
 // crash kills the process of a Pod's app container whenever it runs, until ctx ends.
 func (w workload) crash(ctx context.Context, pod *corev1.Pod) {
 	for ctx.Err() == nil {
-		out, err := exec.CommandContext(ctx, string(cluster), "pid", pod.Spec.NodeName, pod.Name, "app").Output()
-		if pid, wrong := strconv.Atoi(strings.TrimSpace(string(out))); err == nil && wrong == nil && pid > 1 {
+		out, err := testcluster.Run(ctx, "", string(cluster), "pid", pod.Spec.NodeName, pod.Name, "app")
+		if pid, wrong := strconv.Atoi(out); err == nil && wrong == nil && pid > 1 {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // fails if the process has ended
 		}
 		time.Sleep(100 * time.Millisecond)

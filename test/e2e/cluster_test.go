@@ -1,14 +1,12 @@
 package e2e_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
-	"strings"
 
 	"github.com/podlease/podlease/internal/testkit/netns"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -52,11 +50,9 @@ func kubectl(ctx context.Context, args ...string) string {
 
 func command(ctx context.Context, name string, args ...string) string {
 	GinkgoHelper()
-	var stdout, stderr bytes.Buffer
-	c := exec.CommandContext(ctx, name, args...)
-	c.Stdout, c.Stderr = &stdout, &stderr
-	Expect(c.Run()).To(Succeed(), "%s %s: %s", name, strings.Join(args, " "), &stderr)
-	return strings.TrimSpace(stdout.String())
+	out, err := testcluster.Run(ctx, "", name, args...)
+	Expect(err).NotTo(HaveOccurred())
+	return out
 }
 
 // report adds a measured value to the spec's report.

@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"text/template"
 	"time"
+
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	_ "embed" // for the manifest
 )
@@ -93,7 +93,7 @@ func (r *run) deploy(ctx context.Context, address string) {
 		r.err = err
 	}
 	r.kubectl(ctx, "delete", "namespace", namespace, "--ignore-not-found")
-	r.command(ctx, text.Bytes(), "kubectl", "apply", "-f", "-")
+	r.command(ctx, text.String(), "kubectl", "apply", "-f", "-")
 	r.awaitPods(ctx)
 	for _, w := range r.workloads {
 		r.await(ctx, w.Name+" to work", func() bool { return r.journal.last(w.Name).terms > 0 })
@@ -124,7 +124,7 @@ func (r *run) countLostTerms(ctx context.Context) {
 	}
 	began, restarts := time.Now(), 0
 	for ; time.Since(began) < r.steady && r.err == nil; restarts++ {
-		r.note("rolling restart of the Redis Pods; load %s", r.command(ctx, nil, "cut", "-d ", "-f1", "/proc/loadavg"))
+		r.note("rolling restart of the Redis Pods; load %s", r.command(ctx, "", "cut", "-d ", "-f1", "/proc/loadavg"))
 		r.kubectl(ctx, system, "rollout", "restart", redisPods)
 		r.kubectl(ctx, system, "rollout", "status", redisPods)
 	}
@@ -148,12 +148,12 @@ func (r *run) kill(ctx context.Context, last bool) {
 	r.awaitPods(ctx)
 	sleep(ctx, 5*time.Second) // so that the new standbys have seen their holders
 	r.note("%s dies", r.dying)
-	r.command(ctx, nil, r.cluster, "partition", r.dying)
+	r.command(ctx, "", r.cluster, "partition", r.dying)
 	for _, w := range slices.Backward(affected) { // the fastest first, before it can begin another term
 		r.await(ctx, w.Name+" to fail over", func() bool { return r.journal.worksOn(w.Name, r.surviving) })
 		w.gaps = append(w.gaps, r.journal.last(w.Name).gap.Round(10*time.Millisecond))
 	}
-	r.command(ctx, nil, r.cluster, "heal", r.dying)
+	r.command(ctx, "", r.cluster, "heal", r.dying)
 	r.kubectl(ctx, "wait", "--for=condition=Ready", "node/"+r.dying, "--timeout=2m")
 	sleep(ctx, 10*time.Second) // client-go's former leader may work until it has noticed its loss
 }
@@ -187,20 +187,16 @@ func (r *run) await(ctx context.Context, what string, done func() bool) {
 }
 
 func (r *run) kubectl(ctx context.Context, args ...string) string {
-	return r.command(ctx, nil, "kubectl", args...)
+	return r.command(ctx, "", "kubectl", args...)
 }
 
-func (r *run) command(ctx context.Context, input []byte, name string, args ...string) string {
+func (r *run) command(ctx context.Context, input, name string, args ...string) string {
 	if r.err != nil {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	c := exec.CommandContext(ctx, name, args...)
-	c.Stdin, c.Stderr = bytes.NewReader(input), os.Stderr
-	out, err := c.Output()
-	if err != nil {
-		r.err = fmt.Errorf("%v: %w", c, err)
-	}
-	return strings.TrimSpace(string(out))
+	out, err := testcluster.Run(ctx, input, name, args...)
+	r.err = err
+	return out
 }

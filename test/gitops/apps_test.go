@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/podlease/podlease/internal/testkit/testcluster"
+
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
@@ -78,7 +80,7 @@ var _ = Describe("An app of apps that follows the documentation", Label("apps"),
 			GinkgoHelper()
 			for _, service := range []string{"gate", "active"} {
 				address := get(ctx, shop, "service/"+service, "{.spec.clusterIP}")
-				Eventually(ctx, try).WithArguments("", "nsenter", "--net="+node, "busybox", "wget", "-qO-", "-Yoff", address).
+				Eventually(ctx, testcluster.Run).WithArguments("", "nsenter", "--net="+node, "busybox", "wget", "-qO-", "-Yoff", address).
 					Should(Equal(version), service)
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/podlease/podlease/internal/testkit/testcluster"
+
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
@@ -53,7 +55,7 @@ func removeApplications(ctx context.Context) {
 			for _, verb := range [][]string{
 				{"patch", "--type=merge", `--patch={"metadata":{"finalizers":null}}`}, {"delete", "--wait=false"},
 			} {
-				_, _ = try(ctx, "", append([]string{"kubectl", "--namespace=argocd"}, append(verb, "application", name)...)...)
+				_, _ = testcluster.Run(ctx, "", "kubectl", append(verb, "--namespace=argocd", "application", name)...)
 			}
 		}
 		return names

@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/podlease/podlease/internal/testkit/release"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -23,7 +24,8 @@ var _ = Describe("Helm", Label("helm"), func() {
 		run(ctx, helmArgs(chart)...)
 		apply(ctx, shop, w.manifests())
 		before := w.works(ctx)
-		Expect(try(ctx, "", helmArgs(chart, "--set=fullnameOverride=lease")...)).Error().
+		rename := helmArgs(chart, "--set=fullnameOverride=lease")
+		Expect(testcluster.Run(ctx, "", rename[0], rename[1:]...)).Error().
 			To(MatchError(ContainSubstring("docs/redis.md#rename-the-nodes")))
 		kubectl(ctx, "scale", orders, "--namespace", shop, "--replicas=4")
 		w.staysIn(ctx, before)

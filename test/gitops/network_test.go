@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/podlease/podlease/internal/testkit/testcluster"
+
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
@@ -29,13 +31,13 @@ func documentedPolicy(ctx context.Context, without ...string) string {
 
 // request sends an HTTP request from the Pod "client" of a namespace.
 func request(ctx context.Context, from, address string) (string, error) {
-	return try(ctx, "", "kubectl", "exec", "client", "--namespace", from, "--", "wget", "-qO-", address)
+	return testcluster.Run(ctx, "", "kubectl", "exec", "client", "--namespace", from, "--", "wget", "-qO-", address)
 }
 
 // tool returns what the program podlease prints about the workload's namespace, whatever its exit
 // code is. In a cluster of one node, doctor always has a warning about the Redis Pods.
 func tool(ctx context.Context, command string) string {
-	out, err := try(ctx, "", "podlease", command, "--namespace", shop)
+	out, err := testcluster.Run(ctx, "", "podlease", command, "--namespace", shop)
 	if err != nil {
 		out = err.Error()
 	}
@@ -116,8 +118,8 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 				w.staysIn(ctx, before)
 			}
 		}
-		Expect(try(ctx, "", "kubectl", "exec", redisPod(0), "--namespace", system, "--", "redis-cli", "PING")).Error().
-			To(MatchError(ContainSubstring("Connection refused")))
+		Expect(testcluster.Run(ctx, "", "kubectl", "exec", redisPod(0), "--namespace", system, "--", "redis-cli", "PING")).
+			Error().To(MatchError(ContainSubstring("Connection refused")))
 		serves(ctx, w.handsOver(ctx, shop))
 	})
 })

@@ -4,9 +4,7 @@
 package gitops_test
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/markdown"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -78,20 +77,9 @@ func serve(env []string, program ...string) {
 	})
 }
 
-// try runs a program with this input, and returns its output. The error has all that it printed.
-func try(ctx context.Context, input string, program ...string) (string, error) {
-	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program[0], program[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s: %w: %s%s", strings.Join(program, " "), err, &stdout, &stderr)
-	}
-	return strings.TrimSpace(stdout.String()), nil
-}
-
 func run(ctx context.Context, program ...string) string {
 	GinkgoHelper()
-	out, err := try(ctx, "", program...)
+	out, err := testcluster.Run(ctx, "", program[0], program[1:]...)
 	Expect(err).NotTo(HaveOccurred())
 	return out
 }
@@ -116,7 +104,8 @@ func eventuallyGet(ctx context.Context, namespace, objects, jsonPath string, fla
 
 func apply(ctx context.Context, namespace, manifests string) {
 	GinkgoHelper()
-	Expect(try(ctx, manifests, "kubectl", "apply", "--namespace", namespace, "--filename=-")).Error().NotTo(HaveOccurred())
+	Expect(testcluster.Run(ctx, manifests, "kubectl", "apply", "--namespace", namespace, "--filename=-")).
+		Error().NotTo(HaveOccurred())
 }
 
 // render executes a template of testdata.

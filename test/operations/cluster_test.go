@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -16,12 +14,13 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/podlease/podlease/internal/testkit/release"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
 )
 
 const (
-	script = "../cluster/cluster"
+	script = testcluster.Script
 	system = "podlease-system"
 	// patience limits each command, together with its repeats.
 	patience = 8 * time.Minute
@@ -40,25 +39,12 @@ type cluster struct {
 	helm sync.Mutex
 }
 
-// command runs a program, and returns its output in the error.
-func command(ctx context.Context, stdin string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stdin, cmd.WaitDelay = strings.NewReader(stdin), time.Second
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, out)
-	}
-	return string(out), err
-}
-
 // insist repeats a command until it succeeds, as a pipeline does while the API server is away.
 func insist(ctx context.Context, stdin string, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		if _, err := command(ctx, stdin, args...); err == nil || !sleep(ctx, 3*time.Second) {
+		if _, err := testcluster.Run(ctx, stdin, args[0], args[1:]...); err == nil || !sleep(ctx, 3*time.Second) {
 			return err
 		}
 	}
@@ -82,19 +68,14 @@ func openCluster(t *testing.T) *cluster {
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	g.Expect(err).NotTo(HaveOccurred())
 	config.Timeout, config.QPS = 5*time.Second, -1
-	c := &cluster{api: kubernetes.NewForConfigOrDie(config), tag: "dev"}
+	c := &cluster{api: kubernetes.NewForConfigOrDie(config)}
 	node, err := c.api.CoreV1().Nodes().Get(ctx, machines[len(machines)-1], metav1.GetOptions{})
 	g.Expect(err).NotTo(HaveOccurred(), "the cluster needs three nodes")
 	c.capacity = node.Status.Allocatable.Cpu().MilliValue()
-	tree, err := release.WorkingTree(ctx)
-	if *releaseName != "" {
-		r, unknown := release.Named(*releaseName)
-		g.Expect(unknown).NotTo(HaveOccurred())
-		c.tag = "release-" + *releaseName
-		tree, err = r.Checkout(ctx)
-	}
+	tree, tag, err := testcluster.Source(ctx, *releaseName)
 	g.Expect(err).NotTo(HaveOccurred())
-	if c.chart = tree.Path("charts/podlease"); !*reuse {
+	c.chart, c.tag = tree.Path("charts/podlease"), tag
+	if !*reuse {
 		c.install(t, tree)
 	}
 	return c
@@ -115,7 +96,7 @@ func (c *cluster) install(t *testing.T, tree release.Tree) {
 		steps = append(steps, []string{script, "load", archive, archive})
 	}
 	for _, step := range steps {
-		g.Expect(command(ctx, "", step...)).Error().NotTo(HaveOccurred())
+		g.Expect(testcluster.Run(ctx, "", step[0], step[1:]...)).Error().NotTo(HaveOccurred())
 	}
 	g.Expect(c.upgrade(ctx, "--install", "--create-namespace", "--wait", "--timeout=7m", "--set-string", fmt.Sprintf(
 		"image.tag=%s,sidecar.image.tag=%[1]s,tool.image.tag=%[1]s,quorumDefaults.deploy.image.tag=7-alpine", c.tag),

@@ -10,6 +10,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 )
 
 // fault is what is wrong with a machine.
@@ -63,7 +65,7 @@ func (r *run) cordon(machine string) (end func()) {
 func (r *run) drain(machine string, limit time.Duration) error {
 	defer r.cordon(machine)()
 	r.log("drain of", machine)
-	_, err := command(r.t.Context(), "", "kubectl", "drain", machine, "--force", "--delete-emptydir-data",
+	_, err := testcluster.Run(r.t.Context(), "", "kubectl", "drain", machine, "--force", "--delete-emptydir-data",
 		"--ignore-daemonsets", fmt.Sprint("--timeout=", limit))
 	return err
 }

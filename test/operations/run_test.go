@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
 )
@@ -201,12 +202,13 @@ func (r *run) printEvidence() {
 		}
 		r.t.Logf("the journal of %s:\n%s", w.Name, &text)
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.t.Context()), patience)
+	defer cancel()
 	for _, args := range [][]string{
 		{"kubectl", "get", "pods", "--all-namespaces", "--output=wide", "--label-columns=podlease.io/role"},
 		r.kubectl("get", "events", "--sort-by=.metadata.creationTimestamp",
 			"--field-selector=reason!=Pulled,reason!=Created,reason!=Started,reason!=Scheduled"),
 	} {
-		out, _ := command(context.WithoutCancel(r.t.Context()), "", args...)
-		r.t.Log(out)
+		r.t.Log(testcluster.Run(ctx, "", args[0], args[1:]...))
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/testkit/netns"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 )
 
 // client begins a request at each interval, even while earlier ones are open.
@@ -70,7 +71,7 @@ func (s *side) send(ctx context.Context, method, path, body string) error {
 
 // program runs a program of appsImage in the network of safeNode.
 func (s *side) program(ctx context.Context, args ...string) (string, error) {
-	return output(ctx, "", "nsenter",
+	return testcluster.Run(ctx, "", "nsenter",
 		slices.Concat([]string{"--net=" + netns.OfNode(safeNode), "chroot", s.cluster.root}, args)...)
 }
 

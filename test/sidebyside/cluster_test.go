@@ -1,24 +1,22 @@
 package sidebyside_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/podlease/podlease/internal/testkit/release"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
 )
 
 const (
-	clusterScript = "../cluster/cluster"
+	clusterScript = testcluster.Script
 	// appsImage has BusyBox, Python, gRPC, Celery, Gunicorn, nginx, Apache, php-fpm, PostgreSQL, Mosquitto, etcd,
 	// Prometheus and its Pushgateway, and no entrypoint. The tags 1, sigint, sigquit and sigwinch
 	// differ only in their STOPSIGNAL.
@@ -35,18 +33,6 @@ type testCluster struct {
 	root string
 	// tool is the path of the program podlease, in the installed version.
 	tool string
-}
-
-// output runs a program, and returns its standard output.
-func output(ctx context.Context, stdin, program string, args ...string) (string, error) {
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
-	}
-	return strings.TrimSpace(string(out)), err
 }
 
 // installer prepares the cluster. It notes its results in annotations of the namespace default, so
@@ -77,7 +63,7 @@ func prepareCluster(t *testing.T) testCluster {
 }
 
 func (i installer) run(program string, args ...string) string {
-	out, err := output(i.ctx, "", program, args...)
+	out, err := testcluster.Run(i.ctx, "", program, args...)
 	i.Expect(err).NotTo(HaveOccurred())
 	return out
 }
@@ -90,22 +76,9 @@ func (i installer) note(key, value string) {
 	i.run("kubectl", "annotate", "--overwrite", "namespace/default", "sidebyside-"+key+"="+value)
 }
 
-// source returns the tree under test, and the tag of its images.
-func (i installer) source() (release.Tree, string) {
-	if *releaseName == "" {
-		tree, err := release.WorkingTree(i.ctx)
-		i.Expect(err).NotTo(HaveOccurred())
-		return tree, "dev"
-	}
-	r, err := release.Named(*releaseName)
-	i.Expect(err).NotTo(HaveOccurred())
-	tree, err := r.Checkout(i.ctx)
-	i.Expect(err).NotTo(HaveOccurred())
-	return tree, "release-" + *releaseName
-}
-
 func (i installer) installPodlease() {
-	tree, tag := i.source()
+	tree, tag, err := testcluster.Source(i.ctx, *releaseName)
+	i.Expect(err).NotTo(HaveOccurred())
 	archives, err := tree.Images(i.ctx, tag)
 	i.Expect(err).NotTo(HaveOccurred())
 	chart := tree.Path("charts/podlease")

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/podlease/podlease/internal/testkit/testcluster"
+
 	. "github.com/onsi/gomega"
 )
 
@@ -58,8 +60,8 @@ func (s *side) replaced() {
 func rollOut(limit time.Duration, patches ...string) func(*side) {
 	return func(s *side) {
 		s.apply(patches...)
-		if _, err := output(s.ctx, "", "kubectl", "--namespace", s.namespace, "rollout", "status", s.workload.String(),
-			fmt.Sprint("--timeout=", limit)); err != nil {
+		if _, err := testcluster.Run(s.ctx, "", "kubectl", "--namespace", s.namespace, "rollout", "status",
+			s.workload.String(), fmt.Sprint("--timeout=", limit)); err != nil {
 			s.t.Log("the rollout is not complete after", limit)
 		}
 	}
@@ -75,7 +77,7 @@ func deleteHolder(s *side) {
 func evictHolder(s *side) {
 	pod := s.holder()
 	eviction := fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod)
-	_, err := output(s.ctx, eviction, "kubectl", "create", "--filename=-",
+	_, err := testcluster.Run(s.ctx, eviction, "kubectl", "create", "--filename=-",
 		"--raw=/api/v1/namespaces/"+s.namespace+"/pods/"+pod+"/eviction")
 	s.Expect(err).NotTo(HaveOccurred())
 	s.replaced()

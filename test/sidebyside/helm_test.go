@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/cli/adopt"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
 )
@@ -63,7 +64,7 @@ func (r *helmRelease) provideVolume() {
 		affinity = "{required: {nodeSelectorTerms: [" + nodeTerm("In", doomedNode) + "]}}"
 	}
 	r.pair.t.Cleanup(func() { _, _ = r.inspect("delete", "persistentvolume", r.namespace, "--wait=false") })
-	_, err := output(r.ctx, fmt.Sprintf(`apiVersion: v1
+	_, err := testcluster.Run(r.ctx, fmt.Sprintf(`apiVersion: v1
 kind: PersistentVolume
 metadata: {name: %s}
 spec: {claimRef: {namespace: %[1]s, name: data}, accessModes: [%s], capacity: {storage: 1Gi}, hostPath: {path: %s},

@@ -12,6 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/podlease/podlease/internal/testkit/testcluster"
+
 	. "github.com/onsi/gomega"
 )
 
@@ -98,7 +100,8 @@ func (s *side) manifest(more ...string) string {
 }
 
 func (s *side) applyText(manifest string) {
-	_, err := output(s.ctx, manifest, "kubectl", "apply", "--namespace", s.namespace, "--validate=strict", "--filename=-")
+	_, err := testcluster.Run(s.ctx, manifest, "kubectl", "apply", "--namespace", s.namespace,
+		"--validate=strict", "--filename=-")
 	s.Expect(err).NotTo(HaveOccurred())
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
 )
@@ -45,7 +46,7 @@ func holderOn(node string) func(*side) {
 func (s *side) moveRoleTo(node string) {
 	if pod := s.podFields(".metadata.name", "--field-selector=spec.nodeName="+node)[0]; s.holder() != pod {
 		s.Eventually(func() (string, error) { // the tool refuses until the standby's app listens
-			return output(s.ctx, "", s.cluster.tool,
+			return testcluster.Run(s.ctx, "", s.cluster.tool,
 				"step-down", s.workload.Metadata.Name, "--namespace", s.namespace, "--to", pod)
 		}).WithTimeout(timeout).WithPolling(poll).ShouldNot(BeEmpty())
 		s.Expect(s.holder()).To(Equal(pod))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
 )
@@ -140,7 +141,7 @@ func (s *side) wait(d time.Duration) {
 
 func (s *side) run(program string, args ...string) string {
 	s.t.Helper()
-	out, err := output(s.ctx, "", program, args...)
+	out, err := testcluster.Run(s.ctx, "", program, args...)
 	if s.ctx.Err() != nil {
 		s.t.Skip("the other side has failed")
 	}
@@ -158,7 +159,7 @@ func (s *side) kubectl(args ...string) string {
 func (s *side) inspect(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), timeout)
 	defer cancel()
-	return output(ctx, "", "kubectl", slices.Concat([]string{"--namespace", s.namespace}, args)...)
+	return testcluster.Run(ctx, "", "kubectl", slices.Concat([]string{"--namespace", s.namespace}, args)...)
 }
 
 // evidence describes the side after a failure.
