@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -50,17 +51,33 @@ func TestKillEndsAFrozenProcess(t *testing.T) {
 	}
 }
 
-func TestEachFreePortIsAnotherOne(t *testing.T) {
-	seen := map[int]bool{}
-	for range 1000 {
+// portsEnv makes the next test print the ports that it gets.
+const portsEnv = "CHILD_TEST_PORTS"
+
+func TestEachFreePortIsAnotherOneAlsoInAnotherProcess(t *testing.T) {
+	var ports []string
+	for range 500 {
 		port, err := child.FreePort()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if seen[port] {
-			t.Fatalf("FreePort returned %d twice", port)
-		}
-		seen[port] = true
+		ports = append(ports, strconv.Itoa(port))
+	}
+	if os.Getenv(portsEnv) != "" {
+		os.Stdout.WriteString(strings.Join(ports, " ") + "\n")
+		return
+	}
+	other := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	other.Env = append(os.Environ(), portsEnv+"=1")
+	out, err := other.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	line, _, _ := strings.Cut(string(out), "\n")
+	ports = append(ports, strings.Fields(line)...)
+	slices.Sort(ports)
+	if different := len(slices.Compact(ports)); different != 1000 {
+		t.Errorf("two processes got %d different ports, want 1000", different)
 	}
 }
 
