@@ -25,6 +25,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/controlplane"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -47,8 +48,7 @@ var (
 )
 
 func TestAdmission(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Admission by a real API server")
+	suite.Run(t, "Admission by a real API server", 3)
 }
 
 var _ = BeforeSuite(func(ctx SpecContext) {

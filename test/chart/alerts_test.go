@@ -37,6 +37,7 @@ func putRules(t *testing.T, path string, rules []map[string]any) {
 
 // The cases in testdata run in virtual time.
 func TestAlertsFireAtFaultsOnly(t *testing.T) {
+	t.Parallel()
 	for file, values := range map[string][]string{
 		"alerts.yaml":             nil,
 		"alerts-of-clusters.yaml": {"clusterName=east"},

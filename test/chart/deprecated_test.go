@@ -27,7 +27,13 @@ func releasedChart(t *testing.T, r release.Release) string {
 // manifests renders the chart in a folder with flags of helm.
 func manifests(t *testing.T, path string, flags ...string) string {
 	t.Helper()
-	out, err := run(t, "helm", append([]string{"template", "podlease", path, "--kube-version=1.37.0"}, flags...)...)
+	return manifestsOf(t, "helm", path, flags...)
+}
+
+// manifestsOf is like manifests, with the given version of Helm.
+func manifestsOf(t *testing.T, helm, path string, flags ...string) string {
+	t.Helper()
+	out, err := run(t, helm, append([]string{"template", "podlease", path, "--kube-version=1.37.0"}, flags...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

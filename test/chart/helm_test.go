@@ -10,14 +10,15 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// withEachHelm runs a test with Helm 3 and with Helm 4. $HELM and $HELM4 select other programs.
-func withEachHelm(t *testing.T, test func(*testing.T)) {
+// withEachHelm runs a test with Helm 3 and with Helm 4 at once. The test gets the name of the tool.
+// $HELM and $HELM4 select other programs.
+func withEachHelm(t *testing.T, test func(t *testing.T, helm string)) {
 	t.Helper()
-	for version, name := range map[string]string{"v3": "helm", "v4": "helm4"} {
+	for version, helm := range map[string]string{"v3": "helm", "v4": "helm4"} {
 		t.Run(version, func(t *testing.T) {
-			t.Setenv("HELM", program(t, name))
-			NewWithT(t).Expect(run(t, "helm", "version", "--short")).To(HavePrefix(version))
-			test(t)
+			t.Parallel()
+			NewWithT(t).Expect(run(t, helm, "version", "--short")).To(HavePrefix(version))
+			test(t, helm)
 		})
 	}
 }
@@ -47,11 +48,11 @@ func TestEachHelmRendersTheSameObjectsAloneAndAsADependency(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			want := objects(t, []byte(manifests(t, chart, "--set", values, noMesh)))
 			ofParent := regexp.MustCompile(`[^,]+`).ReplaceAllString(values, "podlease.$0")
-			withEachHelm(t, func(t *testing.T) {
+			withEachHelm(t, func(t *testing.T, helm string) {
 				g := NewWithT(t)
-				g.Expect(objects(t, []byte(manifests(t, chart, "--set", values, noMesh)))).To(BeComparableTo(want))
+				g.Expect(objects(t, []byte(manifestsOf(t, helm, chart, "--set", values, noMesh)))).To(BeComparableTo(want))
 
-				got := objects(t, []byte(manifests(t, parent, "--set", ofParent)))
+				got := objects(t, []byte(manifestsOf(t, helm, parent, "--set", ofParent)))
 				delete(got, "Deployment//orders")
 				g.Expect(got).To(BeComparableTo(want))
 			})
@@ -60,8 +61,8 @@ func TestEachHelmRendersTheSameObjectsAloneAndAsADependency(t *testing.T) {
 }
 
 func TestAParentChartCanTurnPodleaseOff(t *testing.T) {
-	withEachHelm(t, func(t *testing.T) {
-		got := manifests(t, parentChart(t), "--set=podlease.enabled=false")
+	withEachHelm(t, func(t *testing.T, helm string) {
+		got := manifestsOf(t, helm, parentChart(t), "--set=podlease.enabled=false")
 		NewWithT(t).Expect(objects(t, []byte(got))).To(HaveLen(1))
 	})
 }

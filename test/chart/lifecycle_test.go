@@ -28,6 +28,13 @@ const keptPolicies = "validatingadmissionpolicy,validatingadmissionpolicybinding
 
 // Helm installs, upgrades, rolls back and uninstalls the chart on a real API server. No Pod runs.
 func TestLifeOfARelease(t *testing.T) {
+	t.Parallel()
+	withEachHelm(t, runStories)
+}
+
+// newInstallation starts an API server without podlease.
+func newInstallation(t *testing.T, helm string) installation {
+	t.Helper()
 	server, err := controlplane.Start(t.Context())
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { _ = server.Close() })
@@ -35,13 +42,21 @@ func TestLifeOfARelease(t *testing.T) {
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	put(t, kubeconfig, server.Kubeconfig("token: "+server.AdminConfig().BearerToken))
-	t.Setenv("KUBECONFIG", kubeconfig)
-	t.Setenv("HELM3", program(t, "helm"))
-	withEachHelm(t, func(t *testing.T) { runStories(t, admin) })
+	return installation{admin: admin, kubeconfig: kubeconfig, helmTool: helm}.in(t)
 }
 
-func runStories(t *testing.T, admin kubernetes.Interface) {
+// in returns the same installation for a subtest.
+func (i installation) in(t *testing.T) installation {
 	t.Helper()
+	i.WithT, i.t = NewWithT(t), t
+	i.SetDefaultEventuallyTimeout(time.Minute)
+	i.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
+	return i
+}
+
+func runStories(t *testing.T, helm string) {
+	t.Helper()
+	shared := newInstallation(t, helm)
 	for name, story := range map[string]func(installation){
 		"after an uninstall, only new Pods that lack their sidecar are refused": refusesUnguardedPods,
 		"the refusal has the selectors of the last installation":                followsSelectors,
@@ -57,9 +72,7 @@ func runStories(t *testing.T, admin kubernetes.Interface) {
 		"an upgrade changes a quorum by one node at most":                       refusesJump,
 	} {
 		t.Run(name, func(t *testing.T) {
-			i := installation{NewWithT(t), t, admin}
-			i.SetDefaultEventuallyTimeout(time.Minute)
-			i.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
+			i := shared.in(t)
 			defer i.removeAll()
 			story(i)
 		})
@@ -226,22 +239,30 @@ func refusesJump(i installation) {
 	i.install(chart, replicas+"5")
 }
 
-// installation is the release "podlease" on the API server of KUBECONFIG.
+// installation is the release "podlease" on an API server.
 type installation struct {
 	*WithT
-	t     *testing.T
-	admin kubernetes.Interface
+	t          *testing.T
+	admin      kubernetes.Interface
+	kubeconfig string
+	helmTool   string // helm or helm4
 }
 
-// words runs a tool in the namespace of the release, and returns the words of its output.
+// run runs a tool in the namespace of the release.
+func (i installation) run(tool string, args []string) ([]byte, error) {
+	i.t.Helper()
+	return run(i.t, tool, slices.Concat([]string{"--kubeconfig", i.kubeconfig, "--namespace", namespace}, args)...)
+}
+
+// words runs a tool, and returns the words of its output.
 func (i installation) words(tool string, args []string) []string {
 	i.t.Helper()
-	out, err := run(i.t, tool, slices.Concat([]string{"--namespace", namespace}, args)...)
+	out, err := i.run(tool, args)
 	i.Expect(err).NotTo(HaveOccurred())
 	return strings.Fields(string(out))
 }
 
-func (i installation) helm(args ...string) { i.words("helm", args) }
+func (i installation) helm(args ...string) { i.words(i.helmTool, args) }
 
 func (i installation) kubectl(args ...string) []string { return i.words("kubectl", args) }
 
@@ -252,16 +273,15 @@ func (i installation) install(path string, flags ...string) {
 
 // installReleased uses Helm 3, because Helm 4 cannot render every released chart.
 func (i installation) installReleased(r release.Release, flags ...string) {
-	i.words("helm3", append([]string{
+	i.words("helm", append([]string{
 		"install", "podlease", releasedChart(i.t, r), "--create-namespace", "--disable-openapi-validation",
 	}, flags...))
 }
 
 func (i installation) tryInstall(path string, flags ...string) error {
-	_, err := run(i.t, "helm", append([]string{
-		"upgrade", "--install", "podlease", path, "--namespace", namespace, "--create-namespace",
-		"--disable-openapi-validation",
-	}, flags...)...)
+	_, err := i.run(i.helmTool, append([]string{
+		"upgrade", "--install", "podlease", path, "--create-namespace", "--disable-openapi-validation",
+	}, flags...))
 	return err
 }
 

@@ -41,6 +41,7 @@ const answerTimeout = 50 * time.Second
 
 // The dashboard and the alerts must work on what the programs really export.
 func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
+	t.Parallel()
 	nodes := redistest.Cluster(t, 3)
 	program := sidecartest.Build(t)
 	targets := []target{controllerMetrics(t)}

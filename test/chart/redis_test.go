@@ -128,13 +128,14 @@ func (p *redisPod) command(words []string) *exec.Cmd {
 	return exec.CommandContext(context.Background(), args[0], args[1:]...)
 }
 
-// probe runs the liveness probe once, as a kubelet does.
-func (p *redisPod) probe() error {
+// probe runs the liveness probe once, as a kubelet does. env replaces variables of this process.
+func (p *redisPod) probe(env ...string) error {
 	limit := time.Duration(p.container.LivenessProbe.TimeoutSeconds) * time.Second
 	ctx, cancel := context.WithTimeout(p.Context(), limit)
 	defer cancel()
 	words := p.command(p.container.LivenessProbe.Exec.Command).Args
-	out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, "env", slices.Concat(env, words)...)
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
@@ -261,6 +262,7 @@ func (p *redisPod) hold(node redisnode.Config) (next func()) {
 // Clients with the rights of a sidecar use as much memory as they can. The node must keep the lock,
 // serve its holder, and stay below the memory limit of its container.
 func TestNoClientCanEvictALockOrExceedTheMemoryOfARedisNode(t *testing.T) {
+	t.Parallel()
 	p := startRedis(t, nil)
 	renewal := p.hold(redisnode.Config{Address: p.address()})
 	limit := p.container.Resources.Limits.Memory().Value()
@@ -376,6 +378,7 @@ func (p *redisPod) connectOften() error {
 // Redis ignores SIGTERM while a script runs, and replies to other clients after a while, with an
 // error.
 func TestTheLivenessProbeFailsWhileAScriptLoops(t *testing.T) {
+	t.Parallel()
 	p := startRedis(t, nil)
 	c, err := p.dial()
 	if err != nil {
@@ -435,6 +438,7 @@ func issueCertificate(t *testing.T, rendered []byte) (files map[string][]byte, a
 // The controller issues the certificate, and a sidecar verifies it with ca.crt and the node's
 // address.
 func TestSidecarsUseTLSWithDeployedNodes(t *testing.T) {
+	t.Parallel()
 	values := []string{"quorums.default.deploy.tls.enabled=true", "quorums.default.deploy.tls.only=true"}
 	rendered := template(t, values...)
 	address := string(nodeAddress.Find(rendered))
@@ -474,8 +478,7 @@ func TestSidecarsUseTLSWithDeployedNodes(t *testing.T) {
 	if err := os.Symlink(program(t, "busybox"), filepath.Join(busyBox, "timeout")); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PATH", busyBox+":"+os.Getenv("PATH"))
-	if p.probe() == nil {
+	if p.probe("PATH="+busyBox+":"+os.Getenv("PATH")) == nil {
 		t.Error("with the timeout of BusyBox, the probe accepts a node that does not reply")
 	}
 }

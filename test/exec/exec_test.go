@@ -15,6 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -350,13 +351,18 @@ var _ = Describe("podlease exec", func() {
 	}, SpecTimeout(behaviour.Timeout))
 })
 
-// unshare returns the beginning of a command line that runs in new namespaces.
+// unshare returns the beginning of a command line that runs in new namespaces. A user without root
+// gets them inside a user namespace. If the system forbids that too, the spec is skipped.
 func unshare(ctx context.Context, flags ...string) []string {
-	wrapper := append([]string{"unshare"}, flags...)
-	if exec.CommandContext(ctx, wrapper[0], append(wrapper[1:], "true")...).Run() != nil { // not root
-		wrapper = append(wrapper, "--user", "--map-root-user")
+	GinkgoHelper()
+	if os.Geteuid() != 0 {
+		flags = append(flags, "--user", "--map-root-user")
 	}
-	return wrapper
+	out, err := exec.CommandContext(ctx, "unshare", append(flags, "true")...).CombinedOutput()
+	if err != nil {
+		suite.SkipWithoutRights(GinkgoTB(), "this system refuses new namespaces: "+string(out))
+	}
+	return append([]string{"unshare"}, flags...)
 }
 
 // newContainer returns the beginning of a command line that runs in one new mount namespace. In the

@@ -19,6 +19,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -33,14 +34,13 @@ var (
 var programs = flag.String("exec.programs", "", "test the programs in this folder instead of building them")
 
 func TestExec(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Exec")
+	suite.Run(t, "Exec", 6)
 }
 
 var _ = BeforeSuite(func(ctx SpecContext) {
 	SetDefaultEventuallyTimeout(behaviour.Timeout)
 	EnforceDefaultTimeoutsWhenUsingContexts()
-	SetDefaultEventuallyPollingInterval(2 * time.Millisecond)
+	SetDefaultEventuallyPollingInterval(10 * time.Millisecond)
 	if *programs != "" {
 		in := func(name string) sidecartest.Program { return sidecartest.Program(filepath.Join(*programs, name)) }
 		sidecarProgram, tool, copied = in("podlease-sidecar"), in("podlease"), in("podlease-exec")
@@ -173,11 +173,15 @@ func (c *command) end() {
 
 // killTree kills each process that has the file lock of the command.
 func (c *command) killTree() {
-	out, _ := exec.CommandContext(context.Background(), "sh", "-c", `for p in /proc/[0-9]*; do
-  for f in $p/fd/8; do [ "$(readlink $f)" = "$1" ] && kill -9 "${p#/proc/}"; done
-done`, "sh", c.alive).CombinedOutput()
+	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/8")
+	for _, descriptor := range descriptors {
+		var pid int
+		_, _ = fmt.Sscanf(descriptor, "/proc/%d/", &pid)
+		if file, _ := os.Readlink(descriptor); file == c.alive {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
 	_ = c.Kill()
-	GinkgoWriter.Printf("%s", out)
 }
 
 // readLog returns the text that the command wrote so far.

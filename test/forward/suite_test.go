@@ -13,6 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/forwardtest"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -32,8 +33,7 @@ var (
 )
 
 func TestForward(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Forward")
+	suite.Run(t, "Forward", 5)
 }
 
 var _ = BeforeSuite(func() {

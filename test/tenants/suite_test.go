@@ -24,6 +24,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -32,8 +33,7 @@ import (
 var sidecarProgram, tool sidecartest.Program
 
 func TestTenants(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Tenants of one quorum")
+	suite.Run(t, "Tenants of one quorum", 3)
 }
 
 var _ = BeforeSuite(func() {

@@ -10,6 +10,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -18,8 +19,7 @@ import (
 var sidecarProgram, tool sidecartest.Program
 
 func TestTool(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Tool")
+	suite.Run(t, "Tool", 2)
 }
 
 var _ = BeforeSuite(func() {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/release"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -27,8 +28,7 @@ import (
 const timeout = 15 * time.Minute
 
 func TestUpgrade(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Upgrade")
+	suite.Run(t, "Upgrade", 3)
 }
 
 // comparisons has one entry for each kind of name that users rely on.
@@ -44,6 +44,9 @@ var comparisons = []struct {
 	{"annotations", annotationBreaks},
 	{"chart values", chartBreaks},
 }
+
+// withGracePeriods has ee6a250 and all later releases.
+var withGracePeriods = release.All()[3:]
 
 var _ = Describe("The working tree", func() {
 	now := &version{find: release.WorkingTree}
@@ -61,9 +64,11 @@ var _ = Describe("The working tree", func() {
 			if r.Name == "40152bb" { // the last release without grace periods
 				specOfLongStops(old, now)
 			}
+			if slices.Contains(withGracePeriods, r) {
+				specOfGracePeriods(old, now)
+			}
 			if r == release.Last() {
 				specOfTheConfiguration(old, now)
-				specOfGracePeriods(old, now)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ package redistest
 import (
 	"context"
 	"fmt"
+	"net"
 	"strconv"
 	"testing"
 	"time"
@@ -214,6 +215,12 @@ func (s *Server) waitReady() error {
 func (s *Server) ping(client *redis.Client) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
+	// After a refused connection, go-redis would rest for longer than the server needs to start.
+	conn, err := new(net.Dialer).DialContext(ctx, client.Options().Network, s.cfg.Addr)
+	if err != nil {
+		return err
+	}
+	_ = conn.Close()
 	if err := client.Ping(ctx).Err(); err != nil {
 		return err
 	}

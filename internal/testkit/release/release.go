@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	_ "embed"
 )
@@ -106,8 +107,17 @@ func (t Tree) Has(name string) bool {
 	return err == nil
 }
 
-// Build builds all programs of the tree, and returns their folder.
+// Build builds all programs of the tree, and returns their folder. Several processes may call Build at
+// once: they take turns, so that only the first one writes the programs.
 func (t Tree) Build(ctx context.Context) (dir string, err error) {
+	turn, err := os.Open(string(t))
+	if err != nil {
+		return "", err
+	}
+	defer turn.Close()
+	if err := syscall.Flock(int(turn.Fd()), syscall.LOCK_EX); err != nil {
+		return "", fmt.Errorf("lock %s: %w", t, err)
+	}
 	dir = t.Path("build/programs")
 	_, err = t.Run(ctx, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", dir+"/", "./cmd/...")
 	return dir, err

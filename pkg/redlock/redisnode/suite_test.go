@@ -7,6 +7,7 @@ import (
 
 	"github.com/onsi/gomega/types"
 
+	"github.com/podlease/podlease/internal/testkit/suite"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 
@@ -18,8 +19,7 @@ import (
 const testTimeout = 20 * time.Second
 
 func TestNode(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Redis node")
+	suite.Run(t, "Redis node", 4)
 }
 
 var _ = BeforeSuite(func() {

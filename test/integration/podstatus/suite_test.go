@@ -15,6 +15,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/controlplane"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -32,8 +33,7 @@ var (
 )
 
 func TestPodStatus(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Publishing on the Pod")
+	suite.Run(t, "Publishing on the Pod", 2)
 }
 
 var _ = BeforeSuite(func(ctx SpecContext) {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/controlplane"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
+	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -38,8 +39,7 @@ var (
 )
 
 func TestTool(t *testing.T) {
-	RegisterFailHandler(Fail)
-	RunSpecs(t, "Tool in a cluster")
+	suite.Run(t, "Tool in a cluster", 2)
 }
 
 var _ = BeforeSuite(func(ctx SpecContext) {
