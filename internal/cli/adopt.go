@@ -17,7 +17,8 @@ import (
 )
 
 const adoptAbout = `Shows how a workload begins to use podlease: the annotations to add, what would go wrong, the
-steps in a safe order, and the way back. The command changes nothing.
+steps in a safe order, and the way back. For a Helm chart, the steps are values and helm commands.
+The command changes nothing.
 
 KIND is deployment, statefulset, daemonset, cronjob or job. The command reads the workload, its
 Services, volumes, autoscaler and NetworkPolicies from the cluster, or with --filename from a
@@ -29,7 +30,7 @@ is not known to be harmless, such as an init container, unless you name that par
 
 Exit codes:
   0  success
-  1  you must solve a problem first, so there are no steps; or another error
+  1  you must solve a problem first, so there are no steps; --check has failed; or another error
   2  wrong settings`
 
 // registryTimeout bounds all requests to an image's registry together.
@@ -53,6 +54,7 @@ func (t *tool) adoptCommand() *cobra.Command {
 			[2]string{"adopt deployment/shop --mode ask", "say what you want"},
 			[2]string{"adopt -f orders.yaml", "without a cluster"},
 			[2]string{"adopt -f - deployment/operator", "from helm template --namespace NAME"},
+			[2]string{"adopt -f orders.yaml --check", "in CI, after the adoption"},
 		),
 	}, func(flags *settings.Flags) action {
 		opt.addFlags(flags)
@@ -96,6 +98,10 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 	f.Texts(&o.accepted, settings.Flag{
 		Name: "accept", Usage: "add a standby although it has this part too; you can repeat the flag",
 		Allowed: "names that adopt has printed, with commas, such as container/migrate,volume/cache",
+	})
+	f.Bool(&o.wish.Check, false, settings.Flag{
+		Name: "check", Usage: "fail unless the workload uses podlease, no other workload of its chart has the same " +
+			"annotations, and podlease.io/command is the image's",
 	})
 	f.Enum(&o.method, string(adopt.Auto), []string{string(adopt.Auto), string(adopt.Recreate), string(adopt.Rolling)},
 		settings.Flag{

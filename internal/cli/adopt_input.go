@@ -72,17 +72,8 @@ func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []
 	} else {
 		f, err = o.readManifest(ctx, name)
 	}
-	if err != nil {
-		return f, err
-	}
-	for _, flag := range [][2]string{
-		{"--kubeconfig", o.Kubeconfig}, {"--context", o.Context}, {"-n", f.Workload.GetNamespace()},
-	} {
-		if flag[1] != "" {
-			f.KubectlFlags = append(f.KubectlFlags, flag[:]...)
-		}
-	}
-	return f, nil
+	f.Kubeconfig, f.Context = o.Kubeconfig, o.Context
+	return f, err
 }
 
 // readCluster needs the Services, because a plan without them could cut clients off.
@@ -165,7 +156,7 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 	f.FromFiles, f.Skipped = true, skipped(objects, name)
 	if f.Workload, err = pickWorkload(objects, name, o.Namespace); err != nil {
 		if len(f.Skipped) > 0 {
-			err = fmt.Errorf("%w; adopt skips %s", err, strings.Join(f.Skipped, ", "))
+			err = fmt.Errorf("%w; adopt skips %s", err, plaintext.Some(f.Skipped, adopt.MaxNamed))
 		}
 		return f, rejectFile(strings.Join(o.filenames, ", "), err)
 	}
@@ -174,6 +165,8 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 		if own := object.GetNamespace(); own == namespace || own == "" || namespace == "" {
 			object.SetNamespace(namespace)
 			f.Beside = append(f.Beside, object)
+		} else {
+			f.Elsewhere = append(f.Elsewhere, object)
 		}
 	}
 	return f, nil
@@ -228,5 +221,5 @@ func pickWorkload(objects []metav1.Object, name workloadName, namespace string) 
 	case len(names) == 0:
 		return nil, errors.New("it has no workload: want a Deployment, StatefulSet, DaemonSet, CronJob or Job")
 	}
-	return nil, fmt.Errorf("%d workloads match: name one of %s", len(found), strings.Join(names, ", "))
+	return nil, fmt.Errorf("%d workloads match: name one of %s", len(found), plaintext.Some(names, adopt.MaxNamed))
 }

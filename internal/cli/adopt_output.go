@@ -2,8 +2,12 @@ package cli
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -19,52 +23,84 @@ const textWidth = 100
 type adoption struct{ adopt.Plan }
 
 func (a adoption) writeTable(w io.Writer) error {
-	name := strings.TrimPrefix(a.Namespace+"/"+a.Name, "/")
-	writeWrapped(w, "", "  ", fmt.Sprintf("%s %s: mode %s, because %s.", a.Kind, name, cmp.Or(a.Mode, "none"), a.Why))
-	for _, other := range a.Alternatives {
-		fmt.Fprintf(w, "  --mode %-6s  if %s\n", other.Mode, other.If)
-	}
+	a.writeMode(w)
 	if a.Gain != "" {
-		fmt.Fprintln(w)
 		writeWrapped(w, "", "  ", "You gain "+a.GainText+".")
 	}
 	a.writeParts(w)
-	if len(a.Annotations) > 0 {
-		if err := writeYAML(w, "The annotations, as a patch:", a.Patch); err != nil {
-			return err
-		}
-		const values = "As values of a Helm chart, which may nest this key or have another one (see helm show values):"
-		if err := writeYAML(w, values, adopt.Tree{"podAnnotations": a.Annotations}); err != nil {
+	writeList(w, "Warnings:", a.Warnings)
+	if inNoStep := len(a.Blockers) > 0 || a.Kind == "Job" && a.Helm == nil; inNoStep && len(a.Annotations) > 0 {
+		fmt.Fprintln(w, "\nThe annotations of the Pod template:")
+		if err := writeYAML(w, "  ", a.Annotations); err != nil {
 			return err
 		}
 	}
-	writeList(w, "Warnings:", a.Warnings)
 	writeList(w, "Solve this first, and run adopt again for the steps:", a.Blockers)
-	switch {
-	case len(a.Steps) > 0:
-		fmt.Fprintln(w, "\nSteps, in this order. Stop if a command fails. Nothing has been changed yet.")
-	case len(a.Blockers) == 0:
+	if len(a.Steps)+len(a.Optional)+len(a.Blockers) == 0 {
 		fmt.Fprintln(w, "\nThere is nothing to add.")
 	}
-	writeSteps(w, a.Steps)
-	if len(a.WayBack) > 0 {
-		fmt.Fprintln(w, "\nThe way back. Keep it, because adopt cannot know it after the steps.")
+	steps := "Steps, in this order. Stop if a command fails. Nothing has been changed yet."
+	optional, back := "Optional, afterwards:", "The way back. Keep it, because adopt cannot know it after the steps."
+	if a.Helm != nil {
+		steps += "\nSet CHART and VERSION as in your last upgrade, and VALUES to the file of all your values."
+		if a.Helm.Release == "" {
+			steps += "\nSet RELEASE to the name of the release."
+		}
+		optional = "Optional, if the chart has such values. Add them to " + adopt.ValuesFile + ", and upgrade."
+		back = "The way back:"
 	}
-	writeSteps(w, a.WayBack)
+	return errors.Join(writeSteps(w, steps, a.Steps), writeSteps(w, optional, a.Optional), writeSteps(w, back, a.WayBack))
+}
+
+// writeMode keeps a short reason in one line, because scripts look for "already uses podlease".
+func (a adoption) writeMode(w io.Writer) {
+	name := strings.TrimPrefix(a.Namespace+"/"+a.Name, "/")
+	mode, why := fmt.Sprintf("%s %s: mode %s,", a.Kind, name, cmp.Or(a.Mode, "none")), "because "+a.Why+"."
+	if len(mode)+1+len(why) <= textWidth {
+		writeWrapped(w, "", "  ", mode+" "+why)
+	} else {
+		fmt.Fprintln(w, plaintext.Escape(mode))
+		writeWrapped(w, "  ", "  ", why)
+	}
+	for _, other := range a.Alternatives {
+		fmt.Fprintf(w, "  --mode %-6s  if %s\n", other.Mode, other.If)
+	}
+}
+
+func writeSteps(w io.Writer, title string, steps []adopt.Step) error {
+	const indent, code = "     ", "       "
+	if len(steps) > 0 {
+		fmt.Fprintf(w, "\n%s\n", title)
+	}
+	for n, step := range steps {
+		writeWrapped(w, fmt.Sprintf("%3d. ", n+1), indent, strings.TrimSpace(step.Text+" "+step.Helm))
+		if err := writeValues(w, code, step.Values); err != nil {
+			return err
+		}
+		for _, command := range step.Commands {
+			fmt.Fprintln(w, code+command)
+		}
+	}
 	return nil
 }
 
-func writeSteps(w io.Writer, steps []adopt.Step) {
-	const indent = "     "
-	for n, step := range steps {
-		writeWrapped(w, fmt.Sprintf("%3d. ", n+1), indent, step.Text)
-		if step.Helm != "" {
-			writeWrapped(w, indent, indent, "With Helm: "+step.Helm)
+// writeValues gives each value but the annotations one line. As a block, a spread constraint alone
+// would need nine.
+func writeValues(w io.Writer, indent string, values adopt.Tree) error {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if key == adopt.AnnotationsValue {
+			continue
 		}
-		for _, command := range step.Commands {
-			fmt.Fprintf(w, "%s  %s\n", indent, command)
+		line, err := json.Marshal(values[key])
+		if err != nil {
+			return err
 		}
+		fmt.Fprintf(w, "%s%s: %s\n", indent, key, line)
 	}
+	if annotations, ok := values[adopt.AnnotationsValue]; ok {
+		return writeYAML(w, indent, adopt.Tree{adopt.AnnotationsValue: annotations})
+	}
+	return nil
 }
 
 func (a adoption) writeParts(w io.Writer) {
@@ -88,16 +124,12 @@ func (a adoption) writeParts(w io.Writer) {
 	}
 }
 
-func writeYAML(w io.Writer, title string, tree adopt.Tree) error {
-	text, err := yaml.Marshal(tree)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(w, "\n%s\n", title)
+func writeYAML[T any](w io.Writer, indent string, value T) error {
+	text, err := yaml.Marshal(value)
 	for line := range strings.Lines(string(text)) {
-		fmt.Fprint(w, "  "+line)
+		fmt.Fprint(w, indent+line)
 	}
-	return nil
+	return err
 }
 
 func writeList(w io.Writer, title string, items []string) {

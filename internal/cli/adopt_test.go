@@ -140,8 +140,8 @@ func TestAdoptReadsTheCommandFromTheRegistry(t *testing.T) {
 	host := startRegistry(t)
 	manager := registryv1.Config{Entrypoint: []string{"/manager"}, Cmd: []string{"run"}, StopSignal: "SIGINT"}
 	other := registryv1.Config{Entrypoint: []string{"other"}}
-	const found = "podAnnotations: podlease.io/command: '[\"/manager\",\"run\"]' podlease.io/mode: server " +
-		"podlease.io/stop-signal: SIGINT"
+	const found = `"podlease.io/command":"[\"/manager\",\"run\"]","podlease.io/mode":"server",` +
+		`"podlease.io/stop-signal":"SIGINT"`
 	type platforms = map[string]registryv1.Config
 	for name, tc := range map[string]struct {
 		image          platforms
@@ -267,5 +267,73 @@ func TestAdoptAddsAStandbyBesideAPartOnlyWithTheFlagThatItPrints(t *testing.T) {
 	code, stdout, _ = podlease(t, nil, append(args, flag)...)
 	if code != 0 || !strings.Contains(stdout, "You gain a fail-over") || !strings.Contains(stdout, standby) {
 		t.Errorf("exit code %d, want 0 and a standby:\n%s", code, stdout)
+	}
+}
+
+// rendered is a chart as helm template prints it, with the workload's name and its Pods' annotations.
+const rendered = `---
+# Source: operator/templates/all.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: %s, namespace: shop, labels: {app.kubernetes.io/instance: mail}}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: operator}}
+  template:
+    metadata: {labels: {app: operator}, annotations: {%s}}
+    spec: {containers: [{name: manager, image: %q, ports: [{name: webhook, containerPort: 9443}]}]}
+`
+
+func TestAdoptPrintsAChartsValuesOnceOnOnePage(t *testing.T) {
+	host := startRegistry(t)
+	logIn(t, host, "secret")
+	image := push(t, host+"/operator", map[string]registryv1.Config{"": {Entrypoint: []string{"/manager"}}})
+	const service = "---\n{kind: Service, metadata: {name: a}, spec: {selector: {app: operator}, ports: [{port: 9443}]}}"
+	worker := fmt.Sprintf(rendered, "operator", "", image)
+	for _, text := range []string{worker, worker + service} {
+		code, stdout, _ := podlease(t, nil, "adopt", "-f", writeFile(t, "chart.yaml", text))
+		if code != 0 || strings.Count(stdout, "\n") > 45 || strings.Contains(stdout, " patch ") ||
+			strings.Count(stdout, "podlease.io/mode") != 1 || strings.Count(stdout, `podlease.io/standbys: "1"`) != 1 {
+			t.Errorf("exit code %d, want 0, at most 45 lines, no patch, and each annotation once:\n%s", code, stdout)
+		}
+	}
+}
+
+func TestAdoptCheckFailsWhenTheImageGetsAnotherEntrypoint(t *testing.T) {
+	host := startRegistry(t)
+	logIn(t, host, "secret")
+	for entrypoint, want := range map[string]int{"/manager": 0, "/usr/bin/manager": 1} {
+		image := push(t, host+"/operator", map[string]registryv1.Config{"": {Entrypoint: []string{entrypoint}}})
+		file := writeFile(t, "chart.yaml",
+			fmt.Sprintf(rendered, "operator", "podlease.io/mode: server, podlease.io/command: /manager", image))
+		if code, stdout, _ := podlease(t, nil, "adopt", "-f", file, "--check"); code != want {
+			t.Errorf("exit code %d for %s, want %d:\n%s", code, entrypoint, want, stdout)
+		}
+		code, stdout, _ := podlease(t, nil, "adopt", "-f", file)
+		if code != 0 || strings.Contains(stdout, "/usr/bin/manager") != (want == 1) {
+			t.Errorf("exit code %d for %s without --check, want 0, and a warning about a difference:\n%s",
+				code, entrypoint, stdout)
+		}
+	}
+}
+
+func TestAdoptSaysAlreadyUsesPodleaseInOneOfThreeLines(t *testing.T) {
+	for length := 1; length <= 253; length += 7 {
+		text := fmt.Sprintf(rendered, strings.Repeat("a", length), "podlease.io/mode: ask", "127.0.0.1:1/unused")
+		_, stdout, _ := podlease(t, nil, "adopt", "-f", writeFile(t, "chart.yaml", text))
+		if head := strings.SplitAfter(stdout, "\n")[:3]; !strings.Contains(strings.Join(head, ""), "already uses podlease") {
+			t.Errorf("the output begins with %q", head)
+		}
+	}
+}
+
+func TestAdoptNamesOnlySomeOfManyWorkloads(t *testing.T) {
+	var text strings.Builder
+	for n := range 2000 {
+		fmt.Fprintf(&text, `{"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "app-%d"}}`, n)
+	}
+	code, _, stderr := podlease(t, nil, "adopt", "-f", writeFile(t, "many.yaml", text.String()))
+	if code != 2 || len(stderr) > 1000 || !strings.Contains(stderr, "and 1980 more") {
+		t.Errorf("exit code %d, want 2 and a short list: %s", code, stderr)
 	}
 }

@@ -4,6 +4,7 @@ package adopt
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,6 +24,8 @@ type Facts struct {
 	Workload metav1.Object
 	// Beside are the other objects of the workload's namespace.
 	Beside []metav1.Object
+	// Elsewhere are the objects of the files that have another namespace.
+	Elsewhere []metav1.Object
 	// Unread says which kinds are missing from Beside, and why.
 	Unread []error
 	// FromFiles means that the user has chosen the objects, so some may be missing.
@@ -31,8 +34,8 @@ type Facts struct {
 	Skipped []string
 	// Minor is the minor version of Kubernetes, or 0.
 	Minor int
-	// KubectlFlags select the cluster and the namespace in each command.
-	KubectlFlags []string
+	// Kubeconfig and Context select the cluster in each command, unless they are empty.
+	Kubeconfig, Context string
 	// Image has the configurations of the image that [ImageToRead] names. If it is empty,
 	// ImageError says why.
 	Image      []ImageConfig
@@ -44,9 +47,12 @@ type Wish struct {
 	Mode, Container string
 	// Command and StopSignal are values of the annotations with these names.
 	Command, StopSignal string
-	// Accept has the names of the parts that may exist in each standby.
+	// Accept has the names of the parts that may exist in each standby, and of the other workloads
+	// of a chart that may have the same annotations.
 	Accept       []string
 	FirstRollout Rollout
+	// Check asks for blockers unless the workload uses podlease as it should.
+	Check bool
 }
 
 // Plan is the result of podlease adopt.
@@ -68,7 +74,11 @@ type Plan struct {
 	// Blockers are problems that the user must solve first. A plan with blockers has no steps.
 	Blockers []string `json:"blockers"`
 	Warnings []string `json:"warnings"`
-	Steps    []Step   `json:"steps"`
+	// Helm is set if the steps change the values of a chart.
+	Helm  *Chart `json:"helm,omitempty"`
+	Steps []Step `json:"steps"`
+	// Optional has further steps. Each says what it costs to leave it out.
+	Optional []Step `json:"optional"`
 	// WayBack has the steps that restore the workload after all of Steps.
 	WayBack []Step `json:"wayBack"`
 }
@@ -89,6 +99,8 @@ type planner struct {
 	parts, open []review.Part
 	// addsAffinity means that the steps keep all Pods on one machine, for a ReadWriteOnce claim.
 	addsAffinity bool
+	// standbyIsOptional means that a chart's standby needs a value that the chart may not have.
+	standbyIsOptional bool
 	// appUnknown says that the plan has only a blocker, because all else depends on the app's container.
 	appUnknown bool
 	// pinned is the number of replicas that a step has given the autoscaler, or 0.
@@ -102,6 +114,11 @@ type planner struct {
 func Decide(facts Facts, wish Wish) Plan {
 	p := begin(facts, wish)
 	p.warnAboutInput()
+	if wish.Check && !p.usesPodlease() {
+		p.Mode, p.Why, p.Patch = "", "its Pod template has no "+annotations.Mode, Tree{}
+		p.block("add the annotations to the Pod template: in a chart, find the value for the annotations of these Pods")
+		return p.Plan
+	}
 	if p.appUnknown {
 		p.Why, p.Patch = "adopt does not know the app's container", Tree{}
 		return p.Plan
@@ -116,26 +133,35 @@ func Decide(facts Facts, wish Wish) Plan {
 		p.planSteps()
 		p.planWayBack()
 		p.sayGain()
+		p.advise()
 		p.warnAboutSurroundings()
 	}
 	p.checkAutoscaler()
 	p.askWebhook()
 	if len(p.Blockers) > 0 {
-		p.Steps, p.WayBack, p.Gain, p.GainText = []Step{}, []Step{}, "", ""
+		p.Steps, p.Optional, p.WayBack, p.Gain, p.GainText = []Step{}, []Step{}, []Step{}, "", ""
 	}
 	return p.Plan
 }
 
 // complete is for a workload that already uses podlease.
 func (p *planner) complete() {
-	if len(p.Annotations) > 0 {
+	p.checkTwins()
+	p.checkCommand()
+	switch {
+	case len(p.Annotations) == 0:
+	case p.Helm != nil:
+		p.saveValues()
+		p.step("Upgrade.", p.upgrade())
+	default:
 		p.step("Add the annotations.", p.merge(p.workload(), p.Patch))
 	}
-	if len(p.wish.Accept) > 0 {
+	if len(p.acceptedParts()) > 0 {
 		p.addStandbyLater()
 		return
 	}
-	p.Warnings = append(p.Warnings, podplan.Texts(p.today.PartFindings(p.claims()))...)
+	w, _ := p.afterSteps()
+	p.Warnings = append(p.Warnings, podplan.Texts(w.PartFindings(p.claims()))...)
 }
 
 // begin makes the choices that do not depend on the image.
@@ -145,7 +171,10 @@ func begin(facts Facts, wish Wish) *planner {
 	p.Plan = Plan{
 		Kind: p.today.Kind, Namespace: p.today.Namespace, Name: p.today.Name, Annotations: map[string]string{},
 		Alternatives: []Alternative{}, Parts: []Part{}, Blockers: []string{}, Warnings: []string{}, Steps: []Step{},
-		WayBack: []Step{},
+		Optional: []Step{}, WayBack: []Step{},
+	}
+	if managedByHelm(facts.Workload) {
+		p.Helm = &Chart{Release: releaseOf(facts.Workload)}
 	}
 	p.services = p.today.Services(review.Cluster{Services: all[*corev1.Service](facts.Beside)})
 	p.future = map[target]metav1.Object{p.workload(): facts.Workload}
@@ -155,6 +184,10 @@ func begin(facts Facts, wish Wish) *planner {
 	p.followAutoscaler()
 	if p.usesPodlease() {
 		p.keepMode()
+		p.followStandbys()
+		return p
+	}
+	if wish.Check {
 		return p
 	}
 	if p.appUnknown = !p.chooseApp(); p.appUnknown {
@@ -213,6 +246,10 @@ func (p *planner) askWebhook() {
 			w.Setting(annotations.OnLoss))
 	default:
 		p.Warnings = append(p.Warnings, podplan.Texts(injection.MeshFindings(result.Pod, cluster.Services...))...)
+	}
+	if p.Helm != nil && len(p.services) == 0 { // no Service can miss its endpoint
+		gap := podplan.Texts(p.trialGap())
+		result.Warnings = slices.DeleteFunc(result.Warnings, func(text string) bool { return slices.Contains(gap, text) })
 	}
 	p.Warnings = append(p.Warnings, result.Warnings...)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/podlease/podlease/internal/cli/manifest"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
-	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -81,7 +80,7 @@ func (l link) defeatsForwarder() bool { return l.obstacle() != "" }
 func (p *planner) forMetrics(l link) bool {
 	name := strings.TrimSuffix(l.service.Name, "-service")
 	outranked := len(l.service.Spec.Ports) == 1 && l.port().Name != ""
-	return podsettings.IsMetricsPort(l.port().Name) || podsettings.IsMetricsPort(l.name) && !outranked ||
+	return podsettings.ServesMetrics(l.port().Name) || podsettings.ServesMetrics(l.name) && !outranked ||
 		strings.HasSuffix(name, "-metrics") && name != p.Name
 }
 
@@ -169,7 +168,7 @@ func (p *planner) chooseForwards() {
 		if !slices.Contains(names, l.forwardName()) {
 			names = append(names, l.forwardName())
 		}
-		if l.name == "" && !l.shared() && p.leadsToApp(l) { // a step names the port
+		if l.name == "" && !l.shared() && p.leadsToApp(l) && p.Helm == nil { // a step names the port
 			app.Ports = append(app.Ports, corev1.ContainerPort{Name: l.forwardName(), ContainerPort: l.number})
 		}
 	}
@@ -178,88 +177,20 @@ func (p *planner) chooseForwards() {
 	}
 }
 
+// answersItself reports whether a link of a chart leads to another container, such as a user
+// interface, which answers in each Pod. To forward it, the chart would need another targetPort. If no
+// client reaches the app directly, that container is its proxy, and must be forwarded.
+func (p *planner) answersItself(l link) bool {
+	return p.Helm != nil && p.Mode == annotations.ModeServer && !p.leadsToApp(l) &&
+		l.port().TargetPort.Type == intstr.Int && slices.ContainsFunc(p.clients, p.leadsToApp)
+}
+
 // forwarded returns the links that must lead to the forwarder.
 func (p *planner) forwarded() []link {
 	return slices.DeleteFunc(slices.Clone(p.clients), func(l link) bool {
 		isForwarder := func(r podplan.Route) bool { return r.Listen == l.number }
-		return !l.forwardable() || slices.ContainsFunc(p.today.Routes, isForwarder)
+		return !l.forwardable() || slices.ContainsFunc(p.today.Routes, isForwarder) || p.answersItself(l)
 	})
-}
-
-// needNames returns the forwarded links at whose number a standby may not answer, each with the
-// future name of its port.
-func (p *planner) needNames() []link {
-	links := slices.DeleteFunc(p.forwarded(), link.shared)
-	for n, l := range links {
-		links[n].name = l.forwardName()
-	}
-	return links
-}
-
-// namePorts gives a name to each port that a Service must name.
-func (p *planner) namePorts() {
-	var changes []change
-	var names []string
-	hasPorts := map[string]bool{}
-	for n, c := range p.today.Pod.Spec.Containers {
-		hasPorts[fmt.Sprint("/containers/", n)] = len(c.Ports) > 0
-	}
-	for _, l := range p.needNames() {
-		if _, named := podplan.NamedPort(p.today.Pod, l.name); named != nil || slices.Contains(names, l.name) {
-			continue
-		}
-		names = append(names, l.name)
-		ports := "/spec/template/spec" + l.container + "/ports"
-		port := Tree{"name": l.name, "containerPort": l.number}
-		switch {
-		case l.declared >= 0:
-			changes = append(changes, change{"test", fmt.Sprintf("%s/%d/containerPort", ports, l.declared), l.number},
-				change{"add", fmt.Sprintf("%s/%d/name", ports, l.declared), l.name})
-		case hasPorts[l.container]:
-			changes = append(changes, change{"add", ports + "/-", port})
-		default:
-			changes, hasPorts[l.container] = append(changes, change{"add", ports, []Tree{port}}), true
-		}
-	}
-	if len(changes) > 0 {
-		p.step("Give the ports names, for the next step.", p.edit(p.workload(), changes))
-	}
-}
-
-// targetNames makes the Services lead to the forwarder as soon as a Pod has one. It waits first,
-// because a Service drops each Pod that lacks the name in its targetPort.
-func (p *planner) targetNames() {
-	var commands []string
-	var instead string
-	for _, l := range p.needNames() {
-		if l.port().TargetPort.Type == intstr.String {
-			continue
-		}
-		if l.sharing == podplan.SharedIfAllowed {
-			instead = fmt.Sprintf(" For a number below %d, that depends on the container runtime: you can set the sysctl "+
-				`%s to "0" in the Pod's securityContext instead.`, spec.FirstFreePort, spec.LowPortSysctl)
-		}
-		p.checkOtherPods(l)
-		port := fmt.Sprint("/spec/ports/", l.index)
-		commands = append(commands, p.edit(serviceTarget(l.service),
-			[]change{{"test", port + "/port", l.port().Port}, {"add", port + "/targetPort", l.name}}))
-	}
-	if len(commands) > 0 {
-		p.step("Set each targetPort to the name of the port, when all Pods have that name. The number would "+
-			"bypass the forwarder, and reach standbys, which refuse connections."+instead,
-			slices.Concat([]string{p.awaitRollout()}, commands)...)
-		p.withHelm(helmService)
-	}
-}
-
-// checkOtherPods finds workloads that a change of the link's Service would drop from it.
-func (p *planner) checkOtherPods(l link) {
-	for _, other := range p.sharers(l.service) {
-		if _, port := podplan.NamedPort(other.Pod, l.name); port == nil || port.ContainerPort != l.number {
-			p.block("Service %s also selects the Pods of %s %s, and needs a name as its targetPort: "+
-				"name port %d %q there too", l.service.Name, other.Kind, other.Name, l.number, l.name)
-		}
-	}
 }
 
 // sharers returns the other workloads whose Pods serve behind a Service.

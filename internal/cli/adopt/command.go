@@ -27,7 +27,8 @@ type ImageConfig struct {
 // returns the architectures on which the Pods can run with podlease.
 func ImageToRead(facts Facts, wish Wish) (image string, architectures []string) {
 	p := begin(facts, wish)
-	if p.appUnknown || !p.lacksCommand() && !p.lacksStopSignal() || wish.Command != "" {
+	needed := p.lacksCommand() || p.lacksStopSignal() || p.copiesCommand()
+	if !needed || p.appUnknown || wish.Command != "" || wish.Check && !p.usesPodlease() {
 		return "", nil
 	}
 	if only := p.today.Pod.Spec.NodeSelector[corev1.LabelArchStable]; only != "" {
@@ -88,6 +89,9 @@ func (p *planner) command() []string {
 	return slices.Concat(podsettings.ParseCommand(value), app.Args)
 }
 
+// startsArgs is the command for an image without an entrypoint.
+var startsArgs = []string{"env"}
+
 func (p *planner) useImage(first ImageConfig) {
 	app, command := p.today.App, p.commandOf(first)
 	for _, other := range p.Image {
@@ -102,13 +106,13 @@ func (p *planner) useImage(first ImageConfig) {
 		p.askForCommand("its image has none either")
 		return
 	case len(command) == 0:
-		command = []string{"env"}
+		command = startsArgs
 		p.warn("the image has no entrypoint, so the command env starts the container's args: " +
 			"if the image lacks env, move the args to the container's command")
 	}
 	p.set(annotations.Command, compactJSON(literally(command)))
-	p.warn("%s is a copy from the image %s: check it when you update the image",
-		annotations.Command, app.Image)
+	p.warn("%s is a copy from the image: run adopt with --check when you update the image",
+		annotations.Command)
 }
 
 // commandOf follows the runtime: a container's args replace the image's Cmd, and ENTRYPOINT [""]

@@ -2,12 +2,22 @@ package adopt
 
 import (
 	"cmp"
-	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-const releaseName = "meta.helm.sh/release-name"
+// The annotations with which Helm marks the objects of a release.
+const (
+	releaseName      = "meta.helm.sh/release-name"
+	releaseNamespace = "meta.helm.sh/release-namespace"
+)
+
+// ValuesFile has the values of all steps so far. It stands beside the user's own file, so the way
+// back only leaves it out. With --reuse-values, no upgrade could remove a value again.
+const ValuesFile = "podlease.yaml"
+
+// AnnotationsValue is the usual key of a chart's value for the annotations of its Pods.
+const AnnotationsValue = "podAnnotations"
 
 func managedByHelm(o metav1.Object) bool {
 	set := o.GetLabels()
@@ -15,42 +25,45 @@ func managedByHelm(o metav1.Object) bool {
 		set["helm.sh/chart"]+o.GetAnnotations()[releaseName] != ""
 }
 
-// What a step needs if it is a change of values.
-const (
-	// Server-side apply cannot remove the limits that the API server has added to a RollingUpdate. A
-	// patch could, but Helm 4 would then refuse each later change of the patch's fields.
-	helmRecreate = "give Helm 4 --server-side=false, or it refuses this strategy. Later upgrades keep that setting " +
-		"until you give --server-side=true."
-	helmService = "if the chart has no value for this, use a post-renderer, or add no standby. An upgrade may undo " +
-		"a patch, and standbys would then refuse clients."
-)
-
-// withHelm adds a note to the last step.
-func (p *planner) withHelm(note string) {
-	if managedByHelm(p.Workload) {
-		p.Steps[len(p.Steps)-1].Helm = note
-	}
+// releaseOf is empty if the object does not say to which release it belongs.
+func releaseOf(o metav1.Object) string {
+	return cmp.Or(o.GetAnnotations()[releaseName], o.GetLabels()["app.kubernetes.io/instance"], o.GetLabels()["release"])
 }
 
-// patchBack is patch for the way back. Under Helm's name, the patched fields return to Helm 4 at its
-// next rollback or client-side upgrade. Under kubectl's name, they would conflict for ever.
-func (p *planner) patchBack(t target, patch Tree) string {
-	if managedByHelm(p.Workload) {
-		return p.patch(t, patch, "--field-manager=helm")
+// helm returns a command for the release, with the user's own values. Helm 3 and Helm 4 take the
+// same words. Without --version, an upgrade would also bring the newest chart.
+func (p *planner) helm(verb string, flags ...string) string {
+	release := `"$RELEASE"`
+	if p.Helm.Release != "" {
+		release = shell(p.Helm.Release)
 	}
-	return p.patch(t, patch)
+	words := []string{"helm", verb}
+	if p.Kubeconfig != "" {
+		words = append(words, "--kubeconfig", p.Kubeconfig)
+	}
+	if p.Context != "" {
+		words = append(words, "--kube-context", p.Context)
+	}
+	if namespace := cmp.Or(p.Workload.GetAnnotations()[releaseNamespace], p.Namespace); namespace != "" {
+		words = append(words, "-n", namespace)
+	}
+	return shell(words...) + " " + release + ` "$CHART" --version "$VERSION" -f "$VALUES" ` + shell(flags...)
 }
 
-// helmCheck is for the annotations. A chart ignores a value that it does not know, and standbys
-// without podlease would all work. Without head, the output would have the phrase in this very note.
-func (p *planner) helmCheck() string {
-	release := cmp.Or(p.Workload.GetAnnotations()[releaseName], p.Workload.GetLabels()["app.kubernetes.io/instance"])
-	render := shell("helm", "template", cmp.Or(release, "RELEASE"), "CHART",
-		"--namespace", cmp.Or(p.Namespace, "NAMESPACE"), "--values", "VALUES")
-	note := fmt.Sprintf("find the chart's value for the annotations of these Pods, and add no replica yet. Upgrade only "+
-		"if `%s | podlease adopt -f - %s | head -n 3` says %q.", render, p.workload(), alreadyUses)
-	if shapeOf(p.future[p.workload()]).recreates() {
-		note += " The chart must render the strategy Recreate, or none."
+func (p *planner) upgrade() string { return p.helm("upgrade", "-f", ValuesFile) }
+
+// renderCheck returns a command that fails unless the values reach the workload, and no other one. A
+// chart ignores a value that it does not know. Other workloads that use podlease today may go on.
+func (p *planner) renderCheck() string {
+	check := []string{"podlease", "adopt", "-f", "-", string(p.workload()), "--check"}
+	if p.Namespace != "" {
+		check = append(check, "-n", p.Namespace)
 	}
-	return note
+	if p.wish.Command != "" {
+		check = append(check, "--command", p.wish.Command)
+	}
+	for _, other := range p.otherUsers() {
+		check = append(check, "--accept="+string(targetOf(other)))
+	}
+	return p.helm("template", "-f", ValuesFile) + " | " + shell(check...)
 }

@@ -11,6 +11,8 @@ import (
 	jsonpatch "github.com/evanphx/json-patch/v5"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/controller/review"
 )
 
 // Tree is a JSON object in a patch.
@@ -34,7 +36,9 @@ type change struct {
 // target names an object for kubectl, as in deployment/orders.
 type target string
 
-func (p *planner) workload() target { return target(strings.ToLower(p.Kind) + "/" + p.Name) }
+func targetOf(w review.Workload) target { return target(strings.ToLower(w.Kind) + "/" + w.Name) }
+
+func (p *planner) workload() target { return targetOf(p.today) }
 
 func serviceTarget(s *corev1.Service) target { return target("service/" + s.Name) }
 
@@ -43,15 +47,19 @@ func autoscalerTarget(a metav1.Object) target {
 }
 
 // patch returns the command for a merge patch.
-func (p *planner) patch(t target, patch Tree, flags ...string) string {
-	return p.kubectl(slices.Concat([]string{"patch", string(t), "--type=merge"}, flags,
-		[]string{"-p", compactJSON(patch)})...)
+func (p *planner) patch(t target, patch Tree) string {
+	return p.kubectl("patch", string(t), "--type=merge", "-p", compactJSON(patch))
 }
 
 // merge is patch for the steps to podlease, which change the future.
 func (p *planner) merge(t target, patch Tree) string {
-	p.foresee(t, func(object []byte) ([]byte, error) { return jsonpatch.MergePatch(object, []byte(compactJSON(patch))) })
+	p.assume(t, patch)
 	return p.patch(t, patch)
+}
+
+// assume changes the future as a merge patch would.
+func (p *planner) assume(t target, patch Tree) {
+	p.foresee(t, func(object []byte) ([]byte, error) { return jsonpatch.MergePatch(object, []byte(compactJSON(patch))) })
 }
 
 // edit returns the command for a JSON patch, which can change one element of a list.
@@ -89,6 +97,11 @@ func (p *planner) awaitRollout() string {
 	return p.kubectl("rollout", "status", string(p.workload()), p.timeout())
 }
 
+func (p *planner) awaitUpdated(replicas int32) string {
+	return p.kubectl("wait", string(p.workload()),
+		fmt.Sprintf("--for=jsonpath={.status.updatedReplicas}=%d", replicas), p.timeout())
+}
+
 // awaitPods waits for the workload's Pods that also meet the requirements. Unless it waits for
 // their deletion, kubectl fails if there are none. Evicted Pods stay, so it ignores them.
 func (p *planner) awaitPods(until string, requirements ...string) string {
@@ -115,7 +128,13 @@ func (p *planner) timeout() string {
 }
 
 func (p *planner) kubectl(args ...string) string {
-	return shell(slices.Concat([]string{"kubectl"}, p.KubectlFlags, args)...)
+	words := []string{"kubectl"}
+	for _, flag := range [][2]string{{"--kubeconfig", p.Kubeconfig}, {"--context", p.Context}, {"-n", p.Namespace}} {
+		if flag[1] != "" {
+			words = append(words, flag[:]...)
+		}
+	}
+	return shell(append(words, args...)...)
 }
 
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:=,@%+-]+$`)

@@ -24,6 +24,9 @@ const alreadyUses = "already uses podlease"
 
 func (p *planner) keepMode() {
 	p.Mode, p.Why = p.today.Mode, "the workload "+alreadyUses
+	if len(p.twins()) > 0 { // a check that looks for the phrase above must fail
+		p.Why = "the chart gives podlease's annotations to several workloads"
+	}
 	if p.wish.Mode != "" && p.wish.Mode != p.Mode {
 		p.block("the workload already uses podlease, and adopt plans no change of its mode: leave out --mode")
 	}

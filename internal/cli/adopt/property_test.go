@@ -148,8 +148,9 @@ func (all objects) follow(t *testing.T, steps []adopt.Step, check func(state)) {
 	t.Helper()
 	for _, step := range steps {
 		for _, command := range step.Commands {
-			if words := strings.Fields(command); words[1] == "patch" {
-				all[words[2]] = patched(t, all[words[2]], command)
+			if _, args, isPatch := strings.Cut(command, " patch "); isPatch {
+				name := strings.Fields(args)[0]
+				all[name] = patched(t, all[name], command)
 				check(all.state(t))
 			}
 		}

@@ -2,7 +2,9 @@ package adopt
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -51,31 +53,60 @@ func (p *planner) reachesStandbys(s *corev1.Service) bool {
 	links := p.linksOf(s)
 	keepsPods := slices.ContainsFunc(links, forwarded) || len(p.sharers(s)) > 0
 	return slices.ContainsFunc(links, func(l link) bool {
-		return !forwarded(l) && (!p.forMetrics(l) || p.leadsToApp(l) && !keepsPods)
+		return !forwarded(l) && !p.answersItself(l) && (!p.forMetrics(l) || p.leadsToApp(l) && !keepsPods)
 	})
 }
 
-// selectRole comes after the first election, because a Service would have no endpoint before.
-func (p *planner) selectRole() {
-	var commands []string
-	for _, s := range p.services {
-		if !p.stopsStandbys() || !p.reachesStandbys(s) {
-			continue
-		}
+// hasClients reports whether a Service serves more than metrics.
+func (p *planner) hasClients(s *corev1.Service) bool {
+	return slices.ContainsFunc(p.linksOf(s), func(l link) bool { return !p.forMetrics(l) })
+}
+
+// roleServices returns the Services that must select the active Pod.
+func (p *planner) roleServices() []*corev1.Service {
+	return slices.DeleteFunc(slices.Clone(p.services), func(s *corev1.Service) bool {
+		return !p.stopsStandbys() || p.shape.batch() || !p.reachesStandbys(s)
+	})
+}
+
+func (p *planner) checkSharers(services []*corev1.Service) {
+	for _, s := range services {
 		for _, other := range p.sharers(s) {
 			p.block("Service %s must select the active Pod, and would then drop the Pods of %s %s: "+
 				"give each workload its own Service", s.Name, other.Kind, other.Name)
 		}
+	}
+}
+
+// addRole returns the commands that let the Services select the active Pod.
+func (p *planner) addRole(services []*corev1.Service) (commands []string) {
+	for _, s := range services {
 		commands = append(commands,
 			p.merge(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: annotations.RoleActive})))
 	}
-	if len(commands) == 0 {
+	return commands
+}
+
+func describeRole(services []*corev1.Service) string {
+	var names []string
+	for _, s := range services {
+		names = append(names, s.Name)
+	}
+	return fmt.Sprintf("Add %s: %s to the selector of Service %s.",
+		annotations.Role, annotations.RoleActive, strings.Join(names, ", "))
+}
+
+// selectRole comes after the first election, because a Service would have no endpoint before.
+func (p *planner) selectRole() {
+	services := p.roleServices()
+	if len(services) == 0 {
 		return
 	}
+	p.checkSharers(services)
+	commands := p.addRole(services)
 	if p.shape.replicas > 0 {
 		commands = slices.Insert(commands, 0,
 			p.awaitPods("--for=condition=Ready", annotations.Role+"="+annotations.RoleActive))
 	}
 	p.step("Let these Services select only the active Pod. Until then, standbys refuse their connections.", commands...)
-	p.withHelm(helmService)
 }

@@ -18,6 +18,8 @@ type shape struct {
 
 	// replicas is 1 for a kind that has none.
 	replicas int32
+	// namesReplicas is false if the object leaves the replicas to the default, or to an autoscaler.
+	namesReplicas bool
 }
 
 func shapeOf(workload metav1.Object) shape {
@@ -36,7 +38,7 @@ func shapeOf(workload metav1.Object) shape {
 		s.job = &o.Spec
 	}
 	if s.replicas = 1; replicas != nil {
-		s.replicas = *replicas
+		s.replicas, s.namesReplicas = *replicas, true
 	}
 	return s
 }
@@ -57,6 +59,10 @@ func (s shape) several() bool { return s.replicas > 1 || s.daemonSet != nil }
 func (s shape) recreates() bool {
 	return s.deployment != nil && s.deployment.Strategy.Type == appsv1.RecreateDeploymentStrategyType
 }
+
+// keepsPodsApart reports whether all old Pods have ended before a rollout starts a new one. A
+// RollingUpdate without a surge does not wait for a Pod that is terminating.
+func (s shape) keepsPodsApart() bool { return s.recreates() || s.deployment == nil && !s.several() }
 
 // overlaps reports whether a rollout starts a new Pod while an old one serves.
 func (s shape) overlaps() bool {

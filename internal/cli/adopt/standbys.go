@@ -9,6 +9,7 @@ import (
 
 	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // Part is a [review.Part] that keeps the steps from adding a replica, unless the user accepts it.
@@ -50,8 +51,12 @@ func (p *planner) hasStandbys() bool {
 func (p *planner) weighParts() {
 	if p.hasStandbys() {
 		p.parts = p.today.Parts(p.claims())
-		if p.FromFiles && len(p.services) == 0 && p.today.Listens() {
+		switch {
+		case !p.FromFiles || len(p.services) > 0 || !p.today.Listens():
+		case p.Helm == nil || slices.Contains(p.wish.Accept, unseenService.Name):
 			p.parts = append(p.parts, unseenService)
+		default: // a chart brings its own Services
+			p.warn("the app listens, but the chart has no Service for it: if you have one, add it with -f")
 		}
 	}
 	var acceptable []string
@@ -60,7 +65,7 @@ func (p *planner) weighParts() {
 			acceptable = append(acceptable, part.Name)
 		}
 	}
-	for _, name := range p.wish.Accept {
+	for _, name := range p.acceptedParts() {
 		if !slices.Contains(acceptable, name) {
 			p.block("--accept %q is no part that you can accept: want %s", name,
 				cmp.Or(strings.Join(acceptable, " or "), "no --accept"))
@@ -115,19 +120,32 @@ func (p *planner) addStandbyLater() {
 	if p.finalReplicas() > p.shape.replicas {
 		p.clients = p.findClients()
 		for _, s := range p.services {
-			if p.reachesStandbys(s) {
+			if p.reachesStandbys(s) && (p.Helm == nil || p.hasClients(s)) {
 				p.block("Service %s would send clients to a standby: let its targetPort name a forwarded port, "+
 					"or let it select %s: %s", s.Name, annotations.Role, annotations.RoleActive)
 			}
 		}
-		if spec, about := p.placement(); spec != nil {
-			p.step("Say where the Pods run, and wait for the rollout."+about,
-				p.merge(p.workload(), nest("spec.template.spec", spec)), p.awaitRollout())
+		if p.Helm != nil {
+			p.addStandbyToChart()
+		} else {
+			if spec, about := p.placement(); spec != nil {
+				p.step("Say where the Pods run, and wait for the rollout."+about,
+					p.merge(p.workload(), nest("spec.template.spec", spec)), p.awaitRollout())
+			}
+			p.addStandbys(p.shape.replicas, false)
+			p.closeTrialGap()
 		}
-		p.addStandbys(p.shape.replicas, false)
-		p.closeTrialGap()
 	}
 	p.sayGain()
+	p.advise()
+}
+
+// followStandbys counts the replicas that the webhook will add to a manifest.
+func (p *planner) followStandbys() {
+	if p.FromFiles && p.shape.replicas == 1 && p.today.Exec {
+		p.shape.replicas += podsettings.Standbys(p.today.Template.Annotations)
+		p.assume(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas}))
+	}
 }
 
 // sayGain looks at the workload as the steps leave it.
@@ -135,9 +153,11 @@ func (p *planner) sayGain() {
 	w, _ := p.afterSteps()
 	switch s := shapeOf(p.future[p.workload()]); {
 	case s.batch() || s.replicas == 0:
+	case p.standbyIsOptional:
+		p.Gain, p.GainText = Nothing, "nothing without the optional steps, because a standby needs more than annotations"
 	case s.several() && !w.OnOneMachine():
 		p.Gain, p.GainText = FailOver, "a fail-over: another Pod takes over when the active one or its machine fails"
-	case s.overlaps() && p.stopsStandbys():
+	case s.overlaps() && p.stopsStandbys() && !p.mayNotStart():
 		p.Gain, p.GainText = FasterRollouts, "only faster rollouts, in which the old Pod hands over to a new one that "+
 			"has already started: no standby would survive the machine"
 	case s.several():
@@ -150,7 +170,6 @@ func (p *planner) sayGain() {
 		p.warn("the Pod affinity for the ReadWriteOnce claim also ties new Pods to a dead machine, until you delete its " +
 			"Node or its Pods by force: for a fail-over, use a ReadWriteMany claim")
 	}
-	p.suggestToleration()
 }
 
 // suggestToleration offers a Deployment of one the next best thing to a standby.
@@ -158,8 +177,22 @@ func (p *planner) suggestToleration() {
 	isShort := func(t corev1.Toleration) bool {
 		return t.Key == corev1.TaintNodeUnreachable && t.TolerationSeconds != nil && *t.TolerationSeconds < 300
 	}
-	if !p.hasStandbys() || p.shape.deployment == nil || p.finalReplicas() != 1 || p.mayNotStart() ||
+	hasStandby := p.finalReplicas() != 1 && !p.standbyIsOptional
+	if !p.hasStandbys() || p.shape.deployment == nil || hasStandby || p.mayNotStart() || p.addsAffinity ||
 		p.today.OnOneMachine() || slices.ContainsFunc(p.today.Pod.Spec.Tolerations, isShort) {
+		return
+	}
+	if p.Helm != nil {
+		tolerations := slices.Clone(p.today.Pod.Spec.Tolerations)
+		for _, taint := range []string{corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady} {
+			tolerations = append(tolerations, corev1.Toleration{
+				Key: taint, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute,
+				TolerationSeconds: new(int64(10)),
+			})
+		}
+		p.Optional = append(p.Optional, p.setValues("spec.template.spec", Tree{"tolerations": tolerations},
+			"Without a standby, let Kubernetes replace the Pod of a dead machine after one minute, and not six. "+
+				"The new Pod lacks the data in an emptyDir or on the old machine."))
 		return
 	}
 	p.warn("Kubernetes replaces the Pod of a dead machine after about six minutes: for one minute, tolerate %s and %s "+

@@ -15,6 +15,8 @@ import (
 // Step is one change. The next step is safe only after all commands of this one have succeeded.
 type Step struct {
 	Text string `json:"text"`
+	// Values are those of a chart, under their usual keys. The user adds them to [ValuesFile] first.
+	Values Tree `json:"values,omitempty"`
 	// Commands are lines for a POSIX shell. Without any, the user does the step by hand.
 	Commands []string `json:"commands"`
 	// Helm says what to observe if the step is a change of a chart's values.
@@ -43,8 +45,13 @@ func (p *planner) planSteps() {
 			"the task: then it pauses until the Pods have podlease, and never runs twice.")
 	}
 	switch {
+	case p.Helm != nil:
+		p.planChart()
 	case p.shape.cronJob != nil:
-		p.limitJobs()
+		if limits := p.jobLimits(); len(limits) > 0 {
+			p.step("Limit the Jobs. Then none starts beside a Job without podlease, or long after its time, and only one "+
+				"waits while Redis is down.", p.merge(p.workload(), nest("spec", limits)))
+		}
 		p.annotate("Add the annotations. They apply from the next Job on.")
 	case p.shape.job != nil:
 		p.annotate("Add the annotations to the manifest, and create the Job again when its Pods have ended. " +
@@ -57,6 +64,15 @@ func (p *planner) planSteps() {
 		p.step(fmt.Sprintf("Now turn the app's own leader election off (%s). Until now, it has kept old Pods apart "+
 			"from the active one. From now on, it would only delay each hand-over.", flag))
 	}
+}
+
+// advise adds the optional steps.
+func (p *planner) advise() {
+	if p.Helm != nil {
+		p.adviseOnChart()
+	}
+	p.suggestToleration()
+	p.suggestNames()
 }
 
 func (p *planner) annotationPatch() Tree {
@@ -74,13 +90,12 @@ func (p *planner) annotate(text string, then ...string) {
 		template["spec"] = spec
 	}
 	p.step(text+about, append([]string{p.merge(p.workload(), nest(p.today.Path.String(), template))}, then...)...)
-	p.withHelm(p.helmCheck())
 }
 
 // maxLateness is in seconds. The Redis nodes remember a run for a day.
 const maxLateness = 3600
 
-func (p *planner) limitJobs() {
+func (p *planner) jobLimits() Tree {
 	spec := Tree{}
 	if policy := p.shape.cronJob.ConcurrencyPolicy; policy == "" || policy == batchv1.AllowConcurrent {
 		spec["concurrencyPolicy"] = batchv1.ForbidConcurrent
@@ -88,10 +103,7 @@ func (p *planner) limitJobs() {
 	if p.shape.cronJob.StartingDeadlineSeconds == nil && p.Mode == annotations.ModeCron {
 		spec["startingDeadlineSeconds"] = maxLateness
 	}
-	if len(spec) > 0 {
-		p.step("Limit the Jobs. Then none starts beside a Job without podlease, or long after its time, and only one "+
-			"waits while Redis is down.", p.merge(p.workload(), nest("spec", spec)))
-	}
+	return spec
 }
 
 // endsOldPodsFirst puts a worker's safety first, and a server's clients. It allows an overlap only
@@ -119,10 +131,8 @@ func (p *planner) replacePods() {
 	if apart && p.shape.deployment != nil && !p.shape.recreates() {
 		p.step("Set the strategy Recreate. An old Pod obeys no lease, so it must end before a new one starts.",
 			p.merge(p.workload(), nest("spec.strategy", recreate())))
-		p.withHelm(helmRecreate)
 	}
 	if p.reach == byForwarder {
-		p.namePorts()
 		p.targetNames()
 	}
 	running := p.shape.replicas
@@ -141,13 +151,18 @@ func (p *planner) replacePods() {
 
 // closeTrialGap comes last, because it would keep old Pods without podlease for longer.
 func (p *planner) closeTrialGap() {
-	w, cluster := p.afterSteps()
-	isGap := func(f podplan.Finding) bool { return f.Kind == podplan.TrialGap }
-	if slices.ContainsFunc(w.Findings(cluster), isGap) {
+	if len(p.trialGap()) > 0 {
 		p.step("Set minReadySeconds. Then the Service keeps its endpoint while podlease tries a new release.",
-			p.merge(p.workload(), nest("spec", Tree{"minReadySeconds": int(timing.Trial.Seconds())})))
+			p.merge(p.workload(), nest("spec", minReady())))
 	}
 }
+
+func (p *planner) trialGap() []podplan.Finding {
+	w, cluster := p.afterSteps()
+	return slices.DeleteFunc(w.Findings(cluster), func(f podplan.Finding) bool { return f.Kind != podplan.TrialGap })
+}
+
+func minReady() Tree { return Tree{"minReadySeconds": int(timing.Trial.Seconds())} }
 
 func (p *planner) warnAboutRollout(apart bool) {
 	switch {
@@ -170,18 +185,22 @@ func (p *planner) roll(apart bool) {
 	if p.shape.statefulSet != nil && !p.shape.several() {
 		text += " The StatefulSet ends its only Pod before it starts the new one."
 	}
-	if !p.gated() || !p.shape.several() {
-		p.annotate(text, p.awaitRollout(), p.awaitSidecars())
-		return
-	}
-	if p.shape.deployment != nil && !apart && !p.shape.recreates() {
+	if p.needsUnreadyLimit() && p.shape.several() && !apart {
 		p.step("Let a rollout go on with one Ready Pod. A standby is never Ready.",
 			p.merge(p.workload(), nest("spec.strategy", p.strategy(p.shape.replicas))))
 	}
-	p.annotate(text, p.awaitPods("--for=delete", "!"+annotations.Injected), // rollout status would wait forever
-		p.kubectl("wait", string(p.workload()),
-			fmt.Sprintf("--for=jsonpath={.status.updatedReplicas}=%d", p.shape.replicas), p.timeout()),
-		p.awaitSidecars())
+	p.annotate(text, p.awaitNewPods()...)
+}
+
+// awaitNewPods waits until all Pods have podlease. Beside a standby that is never Ready, kubectl
+// rollout status would wait forever.
+func (p *planner) awaitNewPods() []string {
+	if p.gated() && p.shape.several() {
+		return []string{
+			p.awaitPods("--for=delete", "!"+annotations.Injected), p.awaitUpdated(p.shape.replicas), p.awaitSidecars(),
+		}
+	}
+	return []string{p.awaitRollout(), p.awaitSidecars()}
 }
 
 func (p *planner) gated() bool { return p.reach == byReadiness || p.today.Gated }
@@ -233,10 +252,8 @@ func (p *planner) addStandbys(running int32, apart bool) {
 	if replicas > running {
 		spec["replicas"], text = replicas, "Add standbys. "
 	}
-	keepsRecreate := p.mayNotStart() && !p.shape.several() ||
-		p.shape.recreates() && (len(p.open) > 0 || !p.stopsStandbys())
 	recreates := apart || p.shape.recreates()
-	if p.shape.deployment != nil && !keepsRecreate && (recreates || p.gated() && replicas > running) {
+	if p.shape.deployment != nil && !p.keepsRecreate() && (recreates || p.gated() && replicas > running) {
 		spec["strategy"], text = p.strategy(replicas), text+"Use RollingUpdate, so that a rollout only hands over. "
 	}
 	var commands []string
@@ -250,6 +267,11 @@ func (p *planner) addStandbys(running int32, apart bool) {
 		p.step(text+"Only the active Pod now does the app's work.", commands...)
 	}
 	p.pinAutoscaler(replicas, "More replicas would only be more standbys, and one replica has none.")
+}
+
+// keepsRecreate reports whether a rollout must not start a new Pod beside the old one.
+func (p *planner) keepsRecreate() bool {
+	return p.mayNotStart() && !p.shape.several() || p.shape.recreates() && (len(p.open) > 0 || !p.stopsStandbys())
 }
 
 func recreate() Tree { return Tree{"type": "Recreate", "rollingUpdate": nil} }

@@ -30,7 +30,7 @@ func factsOf(t *testing.T, text string) adopt.Facts {
 //	given   a manifest that begins with the workload
 //	image   the configurations in the registry
 //	adopt   [mode=…] [container=…] [command=…] [stop-signal=…] [first-rollout=…]
-//	        [accept=(part, …)] [files] [only=(topic, …)]
+//	        [accept=(part, …)] [files] [check] [only=(topic, …)]
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var facts adopt.Facts
@@ -63,7 +63,7 @@ func decide(t *testing.T, d *datadriven.TestData, facts adopt.Facts) string {
 	d.MaybeScanArgs(t, "stop-signal", &wish.StopSignal)
 	d.MaybeScanArgs(t, "first-rollout", (*string)(&wish.FirstRollout))
 	d.MaybeScanArgs(t, "accept", &wish.Accept)
-	facts.FromFiles = d.HasArg("files")
+	facts.FromFiles, wish.Check = d.HasArg("files"), d.HasArg("check")
 	d.MaybeScanArgs(t, "only", &only)
 	var out strings.Builder
 	say := func(topic, format string, args ...any) {
@@ -94,16 +94,19 @@ func decide(t *testing.T, d *datadriven.TestData, facts adopt.Facts) string {
 	for _, text := range plan.Blockers {
 		say("blocker", "%s", text)
 	}
-	for _, step := range plan.Steps {
-		say("step", "%s", strings.Join(append([]string{step.Text}, step.Commands...), "\n  "))
-		if step.Helm != "" {
-			say("helm", "%s", step.Helm)
+	saySteps := func(topic string, steps []adopt.Step) {
+		for _, step := range steps {
+			lines := []string{step.Text}
+			if step.Values != nil {
+				lines = append(lines, string(mustJSON(t, step.Values)))
+			}
+			say(topic, "%s", strings.Join(append(lines, step.Commands...), "\n  "))
 		}
 	}
-	for _, step := range plan.WayBack {
-		if only != nil { // most stories are not about it
-			say("back", "%s", strings.Join(append([]string{step.Text}, step.Commands...), "\n  "))
-		}
+	saySteps("step", plan.Steps)
+	saySteps("optional", plan.Optional)
+	if only != nil { // most stories are not about it
+		saySteps("back", plan.WayBack)
 	}
 	return out.String()
 }

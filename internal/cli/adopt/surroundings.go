@@ -10,17 +10,25 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
+// MaxNamed is how many workloads a message names. A large chart has about so many.
+const MaxNamed = 20
+
 // warnAboutInput finds signs that the user has meant another workload.
 func (p *planner) warnAboutInput() {
 	if len(p.Skipped) > 0 {
-		p.warn("adopt skips %s", strings.Join(p.Skipped, ", "))
+		p.warn("adopt skips %s", plaintext.Some(p.Skipped, MaxNamed))
 	}
-	if p.Namespace == metav1.NamespaceDefault && managedByHelm(p.Workload) && p.Workload.GetUID() == "" {
+	switch {
+	case p.Helm == nil || p.Workload.GetUID() != "":
+	case p.Namespace == "" && !p.usesPodlease():
+		p.warn("the manifest names no namespace, so the commands use that of your context: give --namespace")
+	case p.Namespace == metav1.NamespaceDefault:
 		p.warn("the manifest has the namespace default: if the release is in another one, give helm template --namespace")
 	}
 }
@@ -30,7 +38,12 @@ func (p *planner) warnAboutSurroundings() {
 	for _, err := range p.Unread {
 		p.warn("not checked: %v", err)
 	}
-	if manager := managerOf(p.Workload); manager != "" {
+	switch manager := managerOf(p.Workload); {
+	case manager == "":
+	case p.Helm != nil:
+		p.warn("%s manages this %s: commit the values instead of each helm upgrade, and suspend %[1]s while a step "+
+			"keeps the Pods away", manager, p.Kind)
+	default:
 		p.warn("%s manages this %s, and may undo a patch: make each patch a change of its values or files, "+
 			"and still run the commands that wait", manager, p.Kind)
 	}
@@ -63,6 +76,7 @@ func (p *planner) warnAboutSurroundings() {
 	p.warnAboutHeadless()
 }
 
+// managerOf is empty for a workload that only Helm manages.
 func managerOf(o metav1.Object) string {
 	switch {
 	case o.GetAnnotations()["argocd.argoproj.io/tracking-id"]+o.GetLabels()["argocd.argoproj.io/instance"] != "":
@@ -70,7 +84,7 @@ func managerOf(o metav1.Object) string {
 	case o.GetLabels()["kustomize.toolkit.fluxcd.io/name"]+o.GetLabels()["helm.toolkit.fluxcd.io/name"] != "":
 		return "Flux"
 	case managedByHelm(o):
-		return "Helm"
+		return ""
 	}
 	return o.GetLabels()["app.kubernetes.io/managed-by"]
 }
@@ -99,7 +113,7 @@ func (p *planner) followAutoscaler() {
 	a := p.autoscaler()
 	if a != nil && a.Spec.MinReplicas != nil && p.shape.replicas > 0 && p.shape.replicas < *a.Spec.MinReplicas {
 		p.shape.replicas = *a.Spec.MinReplicas
-		_ = p.merge(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas})) // only for the checks
+		p.assume(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas}))
 	}
 }
 
@@ -113,14 +127,27 @@ func (p *planner) checkAutoscaler() {
 	}
 }
 
+// patchesAutoscaler is false if the autoscaler's owner or a chart would undo a patch.
+func (p *planner) patchesAutoscaler() bool {
+	return p.Helm == nil && metav1.GetControllerOf(p.autoscaler()) == nil
+}
+
+// scaler names the object in which the user sets the autoscaler's limits.
+func (p *planner) scaler() string {
+	if owner := metav1.GetControllerOf(p.autoscaler()); owner != nil {
+		return owner.Kind + " " + owner.Name
+	}
+	return "HorizontalPodAutoscaler " + p.autoscaler().Name
+}
+
 func (p *planner) pinAutoscaler(replicas int32, why string) {
 	a := p.autoscaler()
 	if a == nil || !p.stopsStandbys() || replicas == p.pinned && replicas > 0 {
 		return
 	}
 	p.pinned = replicas
-	if owner := metav1.GetControllerOf(a); owner != nil {
-		p.step(fmt.Sprintf("Set the least and the most replicas of %s %s to %d. %s", owner.Kind, owner.Name, replicas, why))
+	if !p.patchesAutoscaler() {
+		p.step(fmt.Sprintf("Set the least and the most replicas of %s to %d. %s", p.scaler(), replicas, why))
 		return
 	}
 	limits := Tree{"minReplicas": max(replicas, 1), "maxReplicas": max(replicas, 1)}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -21,17 +20,19 @@ func (p *planner) planWayBack() {
 	}
 	const restore = "Restore the settings of today."
 	switch {
+	case p.Helm != nil:
+		p.WayBack = append(p.WayBack, p.leaveChart()...)
 	case p.shape.job != nil:
 		back("Remove the annotations from the manifest, and create the Job again when its Pods have ended.")
 	case p.shape.cronJob != nil, !p.stopsStandbys():
 		back(restore, p.undo()...)
 	default:
 		stop, start := p.stopAndStart(p.shape.replicas)
-		stops := []string{p.patchBack(p.workload(), stop), p.awaitPods("--for=delete")}
-		starts := []string{p.patchBack(p.workload(), start)}
+		stops := []string{p.patch(p.workload(), stop), p.awaitPods("--for=delete")}
+		starts := []string{p.patch(p.workload(), start)}
 		if p.shape.deletesClaims() {
-			stops = append([]string{p.patchBack(p.workload(), whenScaled("Retain"))}, stops...)
-			starts = append(starts, p.patchBack(p.workload(), whenScaled("Delete")))
+			stops = append([]string{p.patch(p.workload(), whenScaled("Retain"))}, stops...)
+			starts = append(starts, p.patch(p.workload(), whenScaled("Delete")))
 		}
 		back("End all Pods. Without podlease, each Pod works, so none may start beside one of these.", stops...)
 		back(restore, p.undo()...)
@@ -40,16 +41,11 @@ func (p *planner) planWayBack() {
 	if p.Mode == annotations.ModeAsk {
 		back("When the new Pods run, release code that does its task without asking.")
 	}
-	if a := p.autoscaler(); p.pinned > 0 && metav1.GetControllerOf(a) != nil {
-		owner := metav1.GetControllerOf(a)
-		back(fmt.Sprintf("Restore the least and the most replicas of %s %s.", owner.Kind, owner.Name))
+	if a := p.autoscaler(); p.pinned > 0 && !p.patchesAutoscaler() {
+		back(fmt.Sprintf("Restore the least and the most replicas of %s.", p.scaler()))
 	} else if p.pinned > 0 {
 		limits := Tree{"minReplicas": a.Spec.MinReplicas, "maxReplicas": a.Spec.MaxReplicas}
-		back("Restore the autoscaler.", p.patchBack(autoscalerTarget(a), nest("spec", limits)))
-	}
-	if managedByHelm(p.Workload) {
-		back("Only now run helm rollback, or upgrade with the old values: for that, give Helm 4 --server-side=false. " +
-			"Before these steps, a revision without podlease would run the app twice.")
+		back("Restore the autoscaler.", p.patch(autoscalerTarget(a), nest("spec", limits)))
 	}
 }
 
@@ -80,11 +76,9 @@ func (p *planner) undo() []string {
 		unstructured.RemoveNestedField(patch, "spec", "strategy")
 		overlay(patch, nest("spec.strategy", p.strategyOfToday()))
 	}
-	commands := []string{p.patchBack(p.workload(), patch)}
-	for _, s := range p.services {
-		if p.stopsStandbys() && !p.shape.batch() && p.reachesStandbys(s) {
-			commands = append(commands, p.patchBack(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))
-		}
+	commands := []string{p.patch(p.workload(), patch)}
+	for _, s := range p.roleServices() {
+		commands = append(commands, p.patch(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))
 	}
 	return commands
 }

@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
@@ -70,13 +71,23 @@ func (r *reader) read(document []byte) error {
 	if err != nil {
 		return err
 	}
+	first := len(r.objects)
 	for _, value := range values {
 		if err := r.decode(value, metav1.TypeMeta{}, 0); err != nil {
 			return err
 		}
 	}
+	if helmSource.Match(preamble.Find(document)) {
+		for _, o := range r.objects[first:] {
+			o.SetLabels(labels.Merge(o.GetLabels(), labels.Set{"app.kubernetes.io/managed-by": "Helm"}))
+		}
+	}
 	return nil
 }
+
+// helmSource matches the comment with which helm template begins a document. Its objects get the
+// label that Helm adds when it installs them.
+var helmSource = regexp.MustCompile(`(?m)^# Source: \S+/templates/`)
 
 // decode takes the kind of an object that names none, as in a ServiceList of the API server.
 func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {

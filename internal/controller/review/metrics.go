@@ -48,9 +48,9 @@ func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
 func (w Workload) isForMetrics(s *corev1.Service, port corev1.ServicePort) bool {
 	target := w.target(s, port)
 	named := func(p corev1.ContainerPort) bool {
-		return p.ContainerPort == target && podsettings.IsMetricsPort(p.Name)
+		return p.ContainerPort == target && podsettings.ServesMetrics(p.Name)
 	}
-	return podsettings.IsMetricsPort(port.Name) || podsettings.IsMetricsPort(port.TargetPort.StrVal) ||
+	return podsettings.ServesMetrics(port.Name) || podsettings.ServesMetrics(port.TargetPort.StrVal) ||
 		w.Template.Annotations[scrapePortKey] == strconv.Itoa(int(target)) ||
 		w.App != nil && slices.ContainsFunc(w.App.Ports, named)
 }

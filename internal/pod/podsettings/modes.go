@@ -2,6 +2,7 @@ package podsettings
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -73,4 +74,14 @@ var metricsWords = []string{"prom", "prometheus", "exporter", "telemetry", "moni
 func IsMetricsPort(name string) bool {
 	return strings.Contains(name, "metric") ||
 		slices.ContainsFunc(strings.Split(name, "-"), func(word string) bool { return slices.Contains(metricsWords, word) })
+}
+
+// endsInMetrics matches a name with a word such as metrics, httpmetrics, metrics2 or metricsport.
+var endsInMetrics = regexp.MustCompile(`metrics?(port|https?)?\d*(-|$)`)
+
+// ServesMetrics is [IsMetricsPort] for a port that a Service uses. There, a name such as
+// metricsservice is that of an API with clients. The mode server cannot see Services, and keeps the
+// wider rule, so that a running workload keeps its forwarded ports.
+func ServesMetrics(name string) bool {
+	return endsInMetrics.MatchString(name) || IsMetricsPort(strings.ReplaceAll(name, "metric", ""))
 }

@@ -1,10 +1,8 @@
 package cluster_test
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"regexp"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -26,10 +24,7 @@ type adoption struct {
 	Steps, WayBack steps
 }
 
-type steps []struct {
-	Commands []string
-	Helm     string
-}
+type steps []struct{ Commands []string }
 
 func adoptionOf(r result) (a adoption) {
 	GinkgoHelper()
@@ -38,8 +33,7 @@ func adoptionOf(r result) (a adoption) {
 	return a
 }
 
-var patchCommand = regexp.MustCompile(
-	`^kubectl -n (\S+) patch (\w+)/(\S+) --type=(\w+)(?: --field-manager=(\w+))? -p '(.*)'$`)
+var patchCommand = regexp.MustCompile(`^kubectl -n (\S+) patch (\w+)/(\S+) --type=(\w+) -p '(.*)'$`)
 
 // apply sends the patches of the steps. This API server has no Pods to wait for.
 func (all steps) apply(ctx context.Context) {
@@ -52,8 +46,7 @@ func (all steps) apply(ctx context.Context) {
 			if m := patchCommand.FindStringSubmatch(command); m != nil {
 				kind := map[string]types.PatchType{"merge": types.MergePatchType, "json": types.JSONPatchType}[m[4]]
 				Expect(admin.RESTClient().Patch(kind).AbsPath(groups[m[2]], "namespaces", m[1], m[2]+"s", m[3]).
-					Param("fieldValidation", "Strict").Param("fieldManager", cmp.Or(m[5], "kubectl-patch")).
-					Body([]byte(m[6])).Do(ctx).Error()).To(Succeed(), command)
+					Param("fieldValidation", "Strict").Body([]byte(m[5])).Do(ctx).Error()).To(Succeed(), command)
 			}
 		}
 	}
@@ -91,37 +84,6 @@ var _ = Describe("podlease adopt", func() {
 		again := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deploy", "orders", "-o=json"))
 		Expect(again.Steps).To(BeEmpty())
 		Expect(again.Warnings).To(BeEmpty())
-	}, SpecTimeout(timeout))
-
-	It("prints steps and a way back that work beside the server-side apply of Helm 4", func(ctx SpecContext) {
-		ns := newNamespace(ctx, "adopt-helm")
-		const chart = `{"apiVersion": "apps/v1", "kind": "Deployment",
-			"metadata": {"name": "relay", "labels": {"app.kubernetes.io/managed-by": "Helm"}},
-			"spec": {"replicas": %d, "strategy": {"type": %q}, "selector": {"matchLabels": {"app": "relay"}}, "template": {
-				"metadata": {"labels": {"app": "relay"}, "annotations": {%s}},
-				"spec": {"containers": [{"name": "app", "image": "127.0.0.1:1/app", "command": ["/app"]}]}}}}`
-		const mode = `"podlease.io/mode": "worker"`
-		deployments := admin.AppsV1().Deployments(ns)
-		upgrade := func(replicas int, strategy, annotations string) error {
-			_, err := deployments.Patch(ctx, "relay", types.ApplyPatchType,
-				fmt.Appendf(nil, chart, replicas, strategy, annotations), metav1.PatchOptions{FieldManager: "helm"})
-			return err
-		}
-		Expect(upgrade(1, "RollingUpdate", "")).To(Succeed())
-		DeferCleanup(func(ctx SpecContext) error { return deployments.Delete(ctx, "relay", metav1.DeleteOptions{}) })
-		before := get(ctx, ns, "relay")
-		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/relay", "-o=json"))
-		Expect(plan.Steps).To(HaveExactElements(HaveField("Helm", ContainSubstring("--server-side=false")),
-			HaveField("Helm", ContainSubstring("helm template")), HaveField("Helm", BeEmpty())))
-
-		Expect(upgrade(1, "Recreate", "")).To(MatchError(ContainSubstring("rollingUpdate")), "values alone")
-		Expect(upgrade(2, "RollingUpdate", mode)).To(Succeed()) // test/sidebyside takes each step with Helm itself
-
-		plan.WayBack.apply(ctx)
-		after := get(ctx, ns, "relay")
-		Expect(after.Spec).To(Equal(before.Spec))
-		Expect(after.ManagedFields).To(HaveEach(HaveField("Manager", "helm")), "another manager would block upgrades")
-		Expect(upgrade(1, "RollingUpdate", "")).To(Succeed(), "helm rollback")
 	}, SpecTimeout(timeout))
 
 	It("has no steps for a Deployment whose Pods an Argo Rollout runs", func(ctx SpecContext) {

@@ -1,0 +1,207 @@
+package adopt
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// Chart describes the release of a workload that Helm renders or manages. Its steps change values,
+// and need only the one that nearly every chart has: the annotations of the Pods.
+type Chart struct {
+	// Release is empty if the workload does not name it. The commands then use $RELEASE.
+	Release string `json:"release"`
+}
+
+// planChart is planSteps for a chart.
+func (p *planner) planChart() {
+	p.saveValues()
+	const text = "Upgrade, and wait until the new Pods have podlease."
+	switch apart := p.endsOldPodsFirst(); {
+	case p.shape.cronJob != nil:
+		p.step("Upgrade. The annotations apply from the next Job on.", p.upgrade())
+	case p.shape.job != nil:
+		p.step("When the Job's Pods have ended, delete the Job, and upgrade. Kubernetes cannot change its Pod template.")
+	case p.shape.replicas == 0:
+		p.step("Upgrade. The workload has 0 replicas: scale it up when its old Pods have ended.", p.upgrade())
+	case apart && !p.shape.keepsPodsApart():
+		p.warnAboutRollout(apart)
+		p.Steps = append(p.Steps, p.endPods("End the old Pods, which obey no lease."))
+		p.step(text, slices.Concat([]string{p.upgrade()}, p.scaleUp(), p.awaitNewPods())...)
+	default:
+		p.warnAboutRollout(apart)
+		p.step(text, append([]string{p.upgrade()}, p.awaitNewPods()...)...)
+	}
+	p.addStandbyToChart()
+}
+
+// saveValues is the first step. Only several Pods of which one is Ready need a value beside the
+// annotations, because the webhook refuses a rollout that could never end.
+func (p *planner) saveValues() {
+	values := Tree{AnnotationsValue: maps.Clone(p.Annotations)}
+	p.assume(p.workload(), p.Patch)
+	if p.shape.several() && p.needsUnreadyLimit() {
+		values["strategy"] = p.strategy(p.shape.replicas)
+		p.assume(p.workload(), nest("spec.strategy", p.strategy(p.shape.replicas)))
+	}
+	p.Steps = append(p.Steps, Step{
+		Text:   "Put these values into " + ValuesFile + ", and check them. Give that file to all later upgrades.",
+		Helm:   "The chart may nest this key, or have another one: see helm show values.",
+		Values: values, Commands: []string{p.renderCheck()},
+	})
+}
+
+// needsUnreadyLimit reports whether the strategy must allow standbys that are not Ready.
+func (p *planner) needsUnreadyLimit() bool {
+	return p.gated() && p.shape.deployment != nil && !p.shape.recreates()
+}
+
+// endPods leaves the next upgrade without a conflict. kubectl scale to 0 takes the field from its
+// manager and gives it to none, while after a patch, even under Helm's name, Helm 4 would refuse to
+// set it. A DaemonSet has no replicas, and Helm creates a missing object again.
+func (p *planner) endPods(text string) Step {
+	var commands []string
+	if p.shape.deletesClaims() {
+		text += " First upgrade with whenScaled: Retain in your values, or 0 replicas would delete the volumes."
+		commands = append(commands, p.kubectl("wait", string(p.workload()),
+			"--for=jsonpath={.spec.persistentVolumeClaimRetentionPolicy.whenScaled}=Retain", "--timeout=10s"))
+	}
+	stop := p.kubectl("scale", string(p.workload()), "--replicas=0")
+	if p.shape.daemonSet != nil {
+		stop = p.kubectl("delete", string(p.workload()))
+	}
+	return Step{Text: text, Commands: append(commands, stop, p.awaitPods("--for=delete"))}
+}
+
+// scaleUp follows the upgrade after endPods, because a chart that renders no replicas leaves them at
+// 0. Otherwise the command changes nothing. Only a rendered chart shows which is the case.
+func (p *planner) scaleUp() []string {
+	if p.shape.daemonSet != nil || p.shape.namesReplicas && p.Workload.GetUID() == "" {
+		return nil
+	}
+	return []string{p.kubectl("scale", string(p.workload()), fmt.Sprint("--replicas=", p.shape.replicas))}
+}
+
+// addStandbyToChart makes the standby a step only if the annotations are all that it needs.
+func (p *planner) addStandbyToChart() {
+	if !p.hasStandbys() || !p.shape.several() && p.finalReplicas() <= p.shape.replicas {
+		return
+	}
+	needs := p.standbyNeeds()
+	switch {
+	case p.shape.several():
+		p.Steps = append(p.Steps, needs...)
+		p.pinAutoscaler(p.shape.replicas, "More replicas would only be more standbys.")
+	case len(needs) > 0 || p.autoscaler() != nil:
+		p.Optional, p.standbyIsOptional = append(p.Optional, needs...), true
+	default:
+		p.Annotations[annotations.Standbys] = "1"
+		p.Patch = p.annotationPatch()
+		p.Steps = append(p.Steps, p.standbyStep("Add a standby. podlease raises the replicas, and the chart keeps saying 1."))
+	}
+}
+
+// standbyStep is an upgrade of its own, because the webhook adds no Pod to a template whose app runs.
+func (p *planner) standbyStep(text string) Step {
+	added := Tree{annotations.Standbys: "1"}
+	p.assume(p.workload(), nest("spec.template.metadata.annotations", added))
+	p.assume(p.workload(), nest("spec", Tree{"replicas": 2}))
+	return Step{Text: text, Values: Tree{AnnotationsValue: added}, Commands: []string{p.upgrade(), p.awaitUpdated(2)}}
+}
+
+// standbyNeeds returns the changes without which a standby would not start, or would refuse clients.
+func (p *planner) standbyNeeds() (needs []Step) {
+	if p.addsAffinity {
+		needs = append(needs, p.setValues("spec.template.spec", p.affinity(),
+			"Keep all Pods on the machine that has the volume. Without that, a standby may never start."))
+	}
+	if p.needsUnreadyLimit() && !p.shape.several() {
+		needs = append(needs, p.setValues("spec", Tree{"strategy": p.strategy(2)},
+			"Let a rollout go on with one Ready Pod. Without that, podlease refuses a standby, which is never Ready."))
+	}
+	if links := p.needNames(); p.reach == byForwarder && len(links) > 0 {
+		p.checkOtherPods(links)
+		p.retarget(links)
+		needs = append(needs, byHand("Set %s. Without that, standbys may refuse clients.%s",
+			describeTargets(links), lowPortAdvice(links)))
+	}
+	if services := p.roleServices(); slices.ContainsFunc(services, p.hasClients) {
+		p.checkSharers(services)
+		p.addRole(services)
+		needs = append(needs, byHand("%s Without that, standbys refuse clients.", describeRole(services)))
+	}
+	return needs
+}
+
+// setValues assumes that the chart's values have the names of the fields below path.
+func (p *planner) setValues(path string, fields Tree, text string) Step {
+	p.assume(p.workload(), nest(path, fields))
+	return Step{Text: text, Values: fields, Commands: []string{}}
+}
+
+func byHand(format string, args ...any) Step {
+	return Step{Text: fmt.Sprintf(format, args...), Commands: []string{}}
+}
+
+// adviseOnChart lists what needs another value than the annotations, with the cost of leaving it out.
+// It comes after sayGain, which must count only the steps.
+func (p *planner) adviseOnChart() {
+	advise := func(step Step) { p.Optional = append(p.Optional, step) }
+	switch {
+	case !p.standbyIsOptional:
+	case p.autoscaler() != nil: // the annotation would compete with the autoscaler
+		p.assume(p.workload(), nest("spec", Tree{"replicas": 2}))
+		advise(byHand("For a standby, set the least and the most replicas of %s to 2.", p.scaler()))
+	default:
+		advise(p.standbyStep("Add a standby, but only when the chart renders all of the above."))
+	}
+	if p.shape.cronJob != nil && len(p.jobLimits()) > 0 {
+		advise(p.setValues("spec", p.jobLimits(), "Limit the Jobs. Without that, one may start beside a Job without "+
+			"podlease, or long after its time, and many wait while Redis is down."))
+	}
+	if services := p.roleServices(); len(services) > 0 && p.finalReplicas() > 1 &&
+		!slices.ContainsFunc(services, p.hasClients) {
+		p.addRole(services)
+		advise(byHand("%s Without that, scrapes of a standby fail.", describeRole(services)))
+	}
+	if !p.addsAffinity && p.lacksSpread() {
+		advise(p.setValues("spec.template.spec", p.spread(),
+			"Spread the Pods. Without that, a standby may share the active Pod's machine, and die with it."))
+	}
+	if p.shape.recreates() && !p.keepsRecreate() {
+		// Helm 4 can return to Recreate only if it has set these limits itself.
+		strategy := Tree{"rollingUpdate": Tree{"maxSurge": "25%", "maxUnavailable": "25%"}}
+		overlay(strategy, p.strategy(p.finalReplicas()))
+		advise(p.setValues("spec", Tree{"strategy": strategy},
+			"Use RollingUpdate. With Recreate, each rollout ends all Pods, instead of handing over."))
+	}
+	if len(p.services) > 0 && len(p.trialGap()) > 0 {
+		advise(p.setValues("spec", minReady(),
+			"Set minReadySeconds. Without that, a Service has no endpoint for that time in each rollout."))
+	}
+}
+
+// leaveChart is the way back. The upgrade restores the replicas of the chart.
+func (p *planner) leaveChart() []Step {
+	upgrade := p.helm("upgrade", "--reset-values") // without any value, Helm would reuse the last ones
+	switch {
+	case p.shape.job != nil:
+		return []Step{byHand("When the Job's Pods have ended, delete the Job, and upgrade without %s.", ValuesFile)}
+	case p.shape.cronJob != nil, !p.stopsStandbys():
+		return []Step{{Text: "Upgrade without " + ValuesFile + ".", Commands: []string{upgrade}}}
+	}
+	return []Step{p.endPods("End all Pods, also before a helm rollback to a revision without podlease."), {
+		Text: "Upgrade without " + ValuesFile + ".", Commands: append([]string{upgrade}, p.scaleUp()...),
+	}}
+}
+
+func describeTargets(links []link) string {
+	var texts []string
+	for _, l := range links {
+		texts = append(texts, fmt.Sprintf("targetPort: %s for port %d of Service %s", l.name, l.port().Port, l.service.Name))
+	}
+	return strings.Join(texts, ", and ")
+}

@@ -1,0 +1,103 @@
+package adopt
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+// object reports a problem of a workload that has podlease's annotations. The user may know better,
+// so it is a blocker only with Wish.Check.
+func (p *planner) object(format string, args ...any) {
+	if p.wish.Check {
+		p.block(format, args...)
+	} else {
+		p.warn(format, args...)
+	}
+}
+
+// otherUsers returns the other workloads of the chart that ask for podlease. All files count as one
+// chart.
+func (p *planner) otherUsers() (others []review.Workload) {
+	for _, o := range slices.Concat(p.Beside, p.Elsewhere) {
+		other, ok := review.AsWorkload(o)
+		isThis := targetOf(other) == p.workload() && other.Namespace == p.Namespace
+		if ok && !isThis && other.WantsSidecar() && (p.FromFiles || releaseOf(o) == p.Helm.Release) {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
+// twins returns the other workloads of a rendered chart that seem to have got this one's annotations,
+// because the chart gives one value to several Pod templates.
+func (p *planner) twins() []review.Workload {
+	if p.Helm == nil || !p.FromFiles {
+		return nil
+	}
+	own := maps.Clone(p.today.Template.Annotations)
+	maps.DeleteFunc(own, func(key, _ string) bool { return !strings.HasPrefix(key, annotations.Prefix) })
+	return slices.DeleteFunc(p.otherUsers(), func(other review.Workload) bool {
+		for key, value := range own {
+			if other.Template.Annotations[key] != value {
+				return true
+			}
+		}
+		return slices.Contains(p.wish.Accept, string(targetOf(other)))
+	})
+}
+
+func (p *planner) checkTwins() {
+	for _, twin := range p.twins() {
+		p.object("%s %s has the same annotations, so podlease would also let only one of its Pods work: find a value "+
+			"that the chart gives only to %s %s, or give --accept=%s if you want that",
+			twin.Kind, twin.Name, p.Kind, p.Name, targetOf(twin))
+	}
+}
+
+// acceptedParts returns the names in Wish.Accept that are not those of workloads.
+func (p *planner) acceptedParts() []string {
+	return slices.DeleteFunc(slices.Clone(p.wish.Accept), func(name string) bool {
+		kind, _, _ := strings.Cut(name, "/")
+		return slices.Contains([]string{"deployment", "statefulset", "daemonset", "cronjob", "job"}, kind)
+	})
+}
+
+// copiesCommand reports whether podlease.io/command stands for the entrypoint of the image.
+func (p *planner) copiesCommand() bool {
+	return p.usesPodlease() && p.stopsStandbys() && p.today.App != nil && len(p.today.App.Command) == 0 &&
+		p.today.Template.Annotations[annotations.Command] != ""
+}
+
+// checkCommand finds an image that has changed its entrypoint since the annotation was copied.
+func (p *planner) checkCommand() {
+	if !p.copiesCommand() {
+		return
+	}
+	value, image := p.today.Template.Annotations[annotations.Command], p.today.App.Image
+	has := podsettings.ParseCommand(value)
+	switch {
+	case p.wish.Command != "":
+		if p.wish.Check && !slices.Equal(has, podsettings.ParseCommand(p.wish.Command)) {
+			p.block("%s is %s, but --command is %s", annotations.Command, value, p.wish.Command)
+		}
+		return
+	case len(p.Image) == 0:
+		p.object("adopt cannot compare %s with the image %s: %v", annotations.Command, image, p.ImageError)
+	}
+	for _, config := range p.Image {
+		want := literally(p.commandOf(config))
+		if len(want) == 0 && len(p.today.App.Args) > 0 {
+			want = startsArgs
+		}
+		if !slices.Equal(has, want) {
+			p.object("%s is %s, but the image %s starts %s: update the annotation, or give your own command in --command",
+				annotations.Command, value, image, compactJSON(append([]string{}, want...)))
+			return
+		}
+	}
+}

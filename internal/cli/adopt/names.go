@@ -1,0 +1,134 @@
+package adopt
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/forwarder/spec"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// needNames returns the forwarded links with a number as their targetPort, at which a standby may not
+// answer.
+func (p *planner) needNames() []link { return numbered(slices.DeleteFunc(p.forwarded(), link.shared)) }
+
+// numbered returns the links whose targetPort is a number, each with the future name of its port.
+func numbered(links []link) (found []link) {
+	for _, l := range links {
+		if l.port().TargetPort.Type == intstr.Int && !l.headless() {
+			l.name = l.forwardName()
+			found = append(found, l)
+		}
+	}
+	return found
+}
+
+// targetNames makes the Services lead to the forwarder as soon as a Pod has one. It waits first,
+// because a Service drops each Pod that lacks the name in its targetPort.
+func (p *planner) targetNames() {
+	links := p.needNames()
+	if len(links) == 0 {
+		return
+	}
+	p.checkOtherPods(links)
+	if commands := p.namePorts(links); len(commands) > 0 {
+		p.step("Give the ports names, for the next step.", commands...)
+	}
+	p.step("Set each targetPort to the name of the port, when all Pods have that name. The number would "+
+		"bypass the forwarder, and reach standbys, which refuse connections."+lowPortAdvice(links),
+		append([]string{p.awaitRollout()}, p.retarget(links)...)...)
+}
+
+// suggestNames is for the numbers at which standbys do answer. The forwarder must leave such a port
+// to an app that starts. It gives no advice on a Service that other workloads use too.
+func (p *planner) suggestNames() {
+	if p.reach != byForwarder {
+		return
+	}
+	links := numbered(slices.DeleteFunc(p.forwarded(), func(l link) bool {
+		return !l.shared() || len(p.sharers(l.service)) > 0
+	}))
+	if len(links) > 0 {
+		step := byHand("Set %s. With the number, the active Pod refuses its share of the clients until its app has "+
+			"started, after each hand-over. With the name, they wait.", describeTargets(links))
+		if p.Helm == nil {
+			step.Commands = append(p.namePorts(links), p.awaitRollout())
+		}
+		if commands := p.retarget(links); p.Helm == nil {
+			step.Commands = append(step.Commands, commands...)
+		}
+		p.Optional = append(p.Optional, step)
+	}
+	for _, l := range p.clients {
+		if p.answersItself(l) {
+			p.warn("port %d of Service %s leads to another container, which also answers in a standby: if it needs the "+
+				"app of its Pod, add %s to %s, and make that its targetPort",
+				l.port().Port, l.service.Name, l.forwardName(), annotations.Forward)
+		}
+	}
+}
+
+// namePorts returns the command that names each port of the links, if one has no name yet.
+func (p *planner) namePorts(links []link) []string {
+	var changes []change
+	var names []string
+	hasPorts := map[string]bool{}
+	w, _ := p.afterSteps()
+	for n, c := range w.Template.Spec.Containers {
+		hasPorts[fmt.Sprint("/containers/", n)] = len(c.Ports) > 0
+	}
+	for _, l := range links {
+		if _, named := podplan.NamedPort(p.today.Pod, l.name); named != nil || slices.Contains(names, l.name) {
+			continue
+		}
+		names = append(names, l.name)
+		ports := "/spec/template/spec" + l.container + "/ports"
+		port := Tree{"name": l.name, "containerPort": l.number}
+		switch {
+		case l.declared >= 0:
+			changes = append(changes, change{"test", fmt.Sprintf("%s/%d/containerPort", ports, l.declared), l.number},
+				change{"add", fmt.Sprintf("%s/%d/name", ports, l.declared), l.name})
+		case hasPorts[l.container]:
+			changes = append(changes, change{"add", ports + "/-", port})
+		default:
+			changes, hasPorts[l.container] = append(changes, change{"add", ports, []Tree{port}}), true
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return []string{p.edit(p.workload(), changes)}
+}
+
+// retarget returns the commands that set each link's targetPort to its name.
+func (p *planner) retarget(links []link) (commands []string) {
+	for _, l := range links {
+		port := fmt.Sprint("/spec/ports/", l.index)
+		commands = append(commands, p.edit(serviceTarget(l.service),
+			[]change{{"test", port + "/port", l.port().Port}, {"add", port + "/targetPort", l.name}}))
+	}
+	return commands
+}
+
+func lowPortAdvice(links []link) string {
+	if !slices.ContainsFunc(links, func(l link) bool { return l.sharing == podplan.SharedIfAllowed }) {
+		return ""
+	}
+	return fmt.Sprintf(" For a number below %d, that depends on the container runtime: you can set the sysctl "+
+		`%s to "0" in the Pod's securityContext instead.`, spec.FirstFreePort, spec.LowPortSysctl)
+}
+
+// checkOtherPods finds workloads that a change of the links' Services would drop from them.
+func (p *planner) checkOtherPods(links []link) {
+	for _, l := range links {
+		for _, other := range p.sharers(l.service) {
+			if _, port := podplan.NamedPort(other.Pod, l.name); port == nil || port.ContainerPort != l.number {
+				p.block("Service %s also selects the Pods of %s %s, and needs a name as its targetPort: "+
+					"name port %d %q there too", l.service.Name, other.Kind, other.Name, l.number, l.name)
+			}
+		}
+	}
+}
