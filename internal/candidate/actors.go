@@ -38,34 +38,6 @@ func (m *Machine) untilItEnds(a Actor) time.Duration {
 	return 0
 }
 
-// planEnd begins the grace period.
-func (m *Machine) planEnd() { m.term.finishBy = m.now + m.settings.Grace }
-
-// Grace returns the grace period.
-func (m *Machine) Grace() time.Duration { return m.settings.Grace }
-
-// setGrace also lengthens a grace period that has begun. The kubelet enforces a shorter one.
-func (m *Machine) setGrace(grace time.Duration) {
-	if m.now < m.term.finishBy {
-		m.term.finishBy += max(grace-m.settings.Grace, 0)
-	}
-	m.settings.Grace = grace
-}
-
-// FinishFor returns how much longer a command or a forwarder may finish its work after a planned
-// end, provided that the lease lasts. It returns 0 if neither may.
-func (m *Machine) FinishFor() time.Duration {
-	if !m.finishes(Command) && !m.finishes(Forwarder) {
-		return 0
-	}
-	return m.term.finishBy - m.now
-}
-
-// finishes reports whether an actor has the grace period. The release waits for it meanwhile.
-func (m *Machine) finishes(a Actor) bool {
-	return m.acts[a] && m.Holding() && m.now < m.term.finishBy && (a != Command || !m.term.reportedStopped)
-}
-
 func (m *Machine) budgetEnd() time.Duration { return m.term.budgetFrom + m.settings.StopBudget }
 
 // commandGoneBy also waits after a loss: the keys may still keep others from the lease, and the

@@ -23,6 +23,8 @@ const (
 	CommandEnded                     // the workload is a command, and it has exited; Event.Failed
 	Prioritize                       // contend with Event.Priority
 	SetGrace                         // the grace period is Event.Grace
+	HookRan                          // the Pod's own hook announces the deletion, or takes it back; Event.Deleted
+	DeletionRead                     // the API server says that the Pod is being deleted; Event.Grace
 	Start                            // the driver is ready; Event.Orders from before a restart
 	Shutdown                         // release the lease and end
 	Acquired                         // the candidate acquired the lease; Event.Token
@@ -42,6 +44,7 @@ type Event struct {
 	Token       uint64
 	Job         int
 	Failed      bool
+	Deleted     bool
 	OthersRun   bool // CommandEnded: another command of this candidate may still run
 	Actor       Actor
 	Acts        bool
@@ -96,8 +99,6 @@ type orders struct {
 	priority                   int
 	rest                       time.Duration // how long the candidate does not contend after the release
 	restUntil                  time.Duration // the candidate does not contend before this time
-	deletedAt                  time.Duration // when the candidate retired or began to drain
-	lastHookAt                 time.Duration // the last such order: a forced deletion may follow an ordinary one
 	appKilledBy                time.Duration // after the shutdown of a native sidecar, the app may run until this time
 	shutdownBy                 time.Duration // if the workload still runs at this time, the lease expires by itself
 }
@@ -123,6 +124,10 @@ func (m *Machine) record(e Event) {
 		m.onLost(e.Reason)
 	case Done:
 		m.onDone(e)
+	case HookRan:
+		m.deletion.byHook = e.Deleted
+	case DeletionRead:
+		m.confirmDeletion(e.Grace)
 	case ActorSeen:
 		m.acts[e.Actor] = e.Acts
 		m.term.reportedStopped = m.term.reportedStopped || e.Actor == Work && !e.Acts // the function is the app
@@ -139,7 +144,7 @@ func (m *Machine) record(e Event) {
 // onLost reports a loss if it takes time from the workload.
 func (m *Machine) onLost(reason string) {
 	kind := Released
-	if m.inTerm() || m.FinishFor() > 0 || m.acts[Work] || m.Unstopped() {
+	if m.inTerm() || m.Ending().Planned || m.acts[Work] || m.Unstopped() {
 		kind = Lost
 	}
 	m.lossReason, m.term.lost = reason, true
@@ -188,10 +193,10 @@ func (m *Machine) grant(token uint64) {
 func (m *Machine) recordOrder(e Event) {
 	switch e.Kind {
 	case Drain:
-		m.noteDeletion()
+		m.noteHook()
 		m.orders.draining = true
 	case Retire:
-		m.noteDeletion()
+		m.noteHook()
 		m.orders.retired = true
 	case Pause:
 		m.orders.paused = true
@@ -199,7 +204,7 @@ func (m *Machine) recordOrder(e Event) {
 		m.orders.suspended = e.Reason
 	case Resume:
 		m.orders.draining, m.orders.paused, m.orders.rest, m.orders.restUntil = false, false, 0, 0
-		m.orders.retired = false
+		m.orders.retired, m.deletion = false, deletion{}
 	case Shutdown:
 		m.orders.shutdown, m.term.seenStopped = true, false // only a later check counts
 		m.orders.shutdownBy = m.now + max(m.settings.DrainTimeout, m.settings.StopBudget)
@@ -244,11 +249,13 @@ func (m *Machine) Refusal(e Event) string {
 	switch {
 	case m.settings.Restarts && m.phase == Closed && !o.shutdown && (e.Kind == Pause || e.Kind == Resume):
 		return "cannot store the order: this candidate restarts: try again"
+	case e.Kind == Resume && m.deletion.byHook:
+		return "cannot resume: the Pod is being deleted: if it is not, run podlease-sidecar resume in the sidecar's container"
 	case stepsDown && e.Rest < 0:
 		return "cannot step down for " + e.Rest.String() + ": use a duration of at least 0s"
 	case stepsDown && !holds:
 		return "cannot step down: this candidate does not hold the lease"
-	case e.Kind == Resume && !o.paused && !o.draining && !o.retired && o.rest == 0 && m.now >= o.restUntil:
+	case e.Kind == Resume && !o.paused && !m.Ending().Deleted() && o.rest == 0 && m.now >= o.restUntil:
 		return "cannot resume: this candidate is " + cmp.Or(o.suspended, "not paused, draining or stepped down")
 	case e.Kind == StoppedActing && m.phase == Active && !o.retired:
 		return "cannot report a stopped workload while this candidate is active: drain or step down first"

@@ -3,7 +3,8 @@
 //
 // The comments cite the rules in docs/architecture.md by their numbers. machine.go has the phases
 // and the transitions, events.go records what happened, actors.go says what a release waits for,
-// restart.go says when a restart replaces it, and state.go says why a candidate is not active.
+// ending.go says how a term ends, restart.go says when a restart replaces the release, and state.go
+// says why a candidate is not active.
 package candidate
 
 import (
@@ -25,6 +26,7 @@ type Machine struct {
 	job        job
 	term       term
 	orders     orders
+	deletion   deletion
 	kept       Orders // as in the last KeepOrders
 	effects    []Effect
 
@@ -45,6 +47,7 @@ type Settings struct {
 	Retry         time.Duration // how long to wait after a failed attempt or a failed FetchToken
 	NativeSidecar bool          // the workload stops before Shutdown, unless an Observed event shows that it runs
 	PreStop       bool          // the app has a preStop hook
+	DeletionHook  bool          // the event HookRan announces each deletion
 	Forwards      bool          // a forwarder passes connections to the app
 	SeesWorkload  bool          // Observed events report whether the workload has stopped
 	Restarts      bool          // the app stops only at StoppedActing, or after the effect Restart

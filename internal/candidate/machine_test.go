@@ -80,7 +80,7 @@ var jobs = map[string]EffectKind{"publish": Publish, "token": FetchToken, "relea
 var events = map[string]Event{
 	"start": {Kind: Start}, "drain": {Kind: Drain}, "pause": {Kind: Pause}, "resume": {Kind: Resume},
 	"suspend": {Kind: Suspend, Reason: "paused by an operator"}, "unsuspend": {Kind: Suspend},
-	"retire":   {Kind: Retire},
+	"retire": {Kind: Retire}, "hook": {Kind: HookRan, Deleted: true}, "unhook": {Kind: HookRan},
 	"shutdown": {Kind: Shutdown}, "stopped": {Kind: StoppedActing},
 	"command-ended": {Kind: CommandEnded}, "command-failed": {Kind: CommandEnded, Failed: true},
 	"command-lives":     {Kind: ActorSeen, Actor: Command, Acts: true},
@@ -107,7 +107,7 @@ func (s *story) command(d *datadriven.TestData) {
 		fresh := newStory(s.t, Settings{
 			NativeSidecar: d.HasArg("native"), SeesWorkload: d.HasArg("app"), FetchTokens: d.HasArg("tokens"),
 			Grace: map[bool]time.Duration{true: time.Minute}[d.HasArg("grace")], PreStop: d.HasArg("hook"),
-			Forwards: d.HasArg("forwards"), Restarts: d.HasArg("restarts"),
+			Forwards: d.HasArg("forwards"), Restarts: d.HasArg("restarts"), DeletionHook: d.HasArg("injected"),
 		})
 		fresh.shown = s.shown
 		*s = *fresh
@@ -126,6 +126,11 @@ func (s *story) command(d *datadriven.TestData) {
 		s.tell(Event{Kind: Abdicate, Rest: s.duration(d)})
 	case "grace":
 		s.tell(Event{Kind: SetGrace, Grace: s.duration(d)})
+	case "deleted":
+		s.tell(Event{Kind: DeletionRead, Grace: s.duration(d)})
+	case "ending":
+		e := s.machine.Ending()
+		s.note("deletion: %s; grace period: %v", [...]string{"none", "possible", "likely", "certain"}[e.Deletion], e.Grace)
 	case "priority":
 		p, _ := strconv.Atoi(d.CmdArgs[0].Key)
 		s.tell(Event{Kind: Prioritize, Priority: p})
@@ -138,7 +143,7 @@ func (s *story) command(d *datadriven.TestData) {
 	case "show":
 		o := s.machine.Status(Status{})
 		s.note("%s: %s", o.State, o.Reason)
-		if left := s.machine.FinishFor(); left > 0 {
+		if left := s.machine.Ending().FinishFor; left > 0 {
 			s.note("  it may finish for %v", left)
 		}
 	default:

@@ -19,16 +19,6 @@ func (m *Machine) Unstopped() bool {
 	return m.settings.Restarts && acted && !m.term.reportedStopped && !m.orders.shutdown
 }
 
-// stepsDownOnDelete reports whether the Pod is being deleted with on-delete: step-down. Such a Pod
-// has no grace period: its app gets the stop budget, and nothing else.
-func (m *Machine) stepsDownOnDelete() bool { return m.orders.retired && m.settings.Grace == 0 }
-
-// awaitsContainers reports whether only the end of the Pod's containers can stop the app, because
-// Kubernetes restarts no container of a deleted Pod.
-func (m *Machine) awaitsContainers() bool {
-	return m.settings.Restarts && (m.orders.retired || m.orders.draining) && !m.stepsDownOnDelete()
-}
-
 // keepOrders emits each change of the orders that survive a restart.
 func (m *Machine) keepOrders() {
 	if o := (Orders{m.orders.paused, m.orders.rest}); m.settings.Restarts && o != m.kept {

@@ -42,7 +42,7 @@ func (m *Machine) Status(lock Status) Status {
 	switch {
 	case m.phase == Active:
 		return Status{State: StateActive}
-	case m.FinishFor() > 0:
+	case m.Ending().Planned:
 		return Status{own.State, own.Reason + "; the lease is kept while the app finishes its work"}
 	case m.waitsForCommand():
 		return Status{own.State, own.Reason + "; the lease is kept, because a process of the command still lives, " +

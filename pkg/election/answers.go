@@ -22,7 +22,7 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 	state := c.machine.Status(candidate.Status{State: State(view.Obstacle), Reason: view.Reason})
 	l := Leadership{
 		Lock: c.cfg.Lock, Identity: c.opt.Identity, RunID: c.opt.RunID,
-		Role: Standby, Holder: view.Holder, AsOf: at,
+		Role: Standby, Holder: view.Holder, AsOf: at, Ending: c.machine.Ending(),
 		Quorum: Quorum{Size: c.locker.Size(), Needed: redlock.Quorum(c.locker.Size()), Held: view.Votes},
 		State:  state.State, Reason: state.Reason, Draining: c.machine.Draining(), Retired: c.machine.Retired(),
 	}
@@ -32,8 +32,8 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 	if c.machine.Phase() == candidate.Active {
 		l.Role, l.FencingToken, l.ValidFor = Active, c.machine.FencingToken(), remaining
 	}
-	if left := c.machine.FinishFor(); left > 0 {
-		l.Finishing, l.FinishFor, l.HeldFor = true, left, remaining
+	if l.Ending.Planned {
+		l.Finishing, l.FinishFor, l.HeldFor = true, l.Ending.FinishFor, remaining
 	}
 	if c.machine.Unstopped() {
 		l.RestartIn = remaining

@@ -51,6 +51,9 @@ type Config struct {
 	// PreStop says that the workload of a NativeSidecar has a preStop hook. If Run's context ends with
 	// the grace period, the workload may then run for 2 s more, and the candidate keeps its lease.
 	PreStop bool
+	// DeletionHook says that the Pod's own preStop hook calls SetDeleted. A Drain without that call is
+	// then probably no deletion.
+	DeletionHook bool
 	// WaitForEligible keeps Run from returning ErrUnfit. The candidate is a standby until a quorum of
 	// eligible nodes answers.
 	WaitForEligible bool
@@ -217,7 +220,7 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout, Grace: cfg.GracePeriod, PreStop: cfg.PreStop,
 		TokenTimeout: c.opt.RenewInterval, Retry: c.tickInterval(), Forwards: cfg.Forwarder != nil,
 		NativeSidecar: cfg.NativeSidecar, SeesWorkload: cfg.Workload != nil, FetchTokens: cfg.Tokens != nil,
-		Restarts: cfg.Restart != nil,
+		Restarts: cfg.Restart != nil, DeletionHook: cfg.DeletionHook,
 	})
 	c.SetPriority(cfg.Priority)
 	return c, nil
@@ -296,7 +299,7 @@ func (c *Candidate) untilNext() (wait time.Duration, closed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wait = min(c.tickInterval(), max(c.machine.Wake()-c.locker.Now(), 0))
-	if c.machine.Phase() == candidate.Stopping && c.cfg.Workload != nil && c.machine.FinishFor() == 0 {
+	if c.machine.Phase() == candidate.Stopping && c.cfg.Workload != nil && !c.machine.Ending().Planned {
 		wait = min(wait, stopInterval)
 	}
 	return wait, c.machine.Phase() == candidate.Closed && len(c.effects) == 0

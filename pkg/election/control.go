@@ -97,10 +97,25 @@ func (c *Candidate) SetGracePeriod(d time.Duration) {
 }
 
 // GracePeriod returns Config.GracePeriod, or what SetGracePeriod has replaced it with.
-func (c *Candidate) GracePeriod() time.Duration {
+func (c *Candidate) GracePeriod() time.Duration { return c.Ending().Grace }
+
+// Ending returns Leadership.Ending as of the candidate's last decision. It costs less than Leadership.
+func (c *Candidate) Ending() Ending {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.machine.Grace()
+	return c.machine.Ending()
+}
+
+// SetDeleted passes on what the Pod's own hook says, before its Drain, Retire or Resume. While the
+// hook says that the Pod is being deleted, the candidate refuses Resume.
+func (c *Candidate) SetDeleted(deleted bool) {
+	c.step(candidate.Event{Kind: candidate.HookRan, Deleted: deleted})
+}
+
+// ConfirmDeletion reports after Drain or Retire that the API server has the Pod as deleted. A grace
+// period above 0 has the effect of SetGracePeriod.
+func (c *Candidate) ConfirmDeletion(grace time.Duration) {
+	c.step(candidate.Event{Kind: candidate.DeletionRead, Grace: grace})
 }
 
 // SetYielding sets whether the candidate contends after all candidates that do not yield, whatever

@@ -41,6 +41,21 @@ const (
 	StateShuttingDown    State = candidate.StateShuttingDown    // Run is about to return
 )
 
+// Ending says how a term ends: whether the end is planned, how much longer the workload may finish,
+// and whether its Pod is being deleted.
+type Ending = candidate.Ending
+
+// Deletion says how sure a candidate is that its Pod is being deleted. A higher value is surer.
+type Deletion = candidate.Deletion
+
+// The values of Deletion.
+const (
+	NotDeleted       Deletion = candidate.NotDeleted
+	DeletionPossible Deletion = candidate.DeletionPossible // after Drain, with Config.DeletionHook
+	DeletionLikely   Deletion = candidate.DeletionLikely   // after Drain, without it
+	DeletionCertain  Deletion = candidate.DeletionCertain  // after Retire, or Drain with SetDeleted or ConfirmDeletion
+)
+
 // Leadership describes a candidate and its lock at the time AsOf. It does not change afterwards, so
 // get a new one each time.
 type Leadership struct {
@@ -62,7 +77,9 @@ type Leadership struct {
 	// ValidFor is how much longer the candidate is active if no renewal succeeds. It is 0 if the
 	// candidate is not active.
 	ValidFor time.Duration
-	// Finishing says that the term has had a planned end, and that a command or a forwarder still
+	// Ending says how the term ends.
+	Ending Ending
+	// Finishing is Ending.Planned: the term has had a planned end, and a command or a forwarder still
 	// finishes its work. The candidate is not active, and releases the lease only after that work.
 	Finishing bool
 	// FinishFor is how much of the grace period is left, and HeldFor how much longer the candidate
@@ -91,7 +108,7 @@ func (l Leadership) Active() bool { return l.Role == Active }
 // WithoutTimes returns l without the fields that change by time alone, to compare it with another one.
 func (l Leadership) WithoutTimes() Leadership {
 	l.AsOf, l.Since, l.ValidFor, l.FinishFor, l.HeldFor = time.Time{}, time.Time{}, 0, 0, 0
-	l.RestartIn = 0
+	l.RestartIn, l.Ending.FinishFor = 0, 0
 	return l
 }
 

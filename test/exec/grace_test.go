@@ -1,6 +1,7 @@
 package exec_test
 
 import (
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -89,6 +90,47 @@ var _ = Describe("A command after a planned end", func() {
 		network.Cut()
 		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
 		Expect(s.Output()).To(ContainSubstring("LeaderLost"))
+	}, SpecTimeout(behaviour.Timeout))
+})
+
+var _ = Describe("With a hand-written drain hook, the image's own stop signal", func() {
+	inPod := []string{"env", "KUBERNETES_SERVICE_HOST=127.0.0.1"}
+
+	DescribeTable("ends podlease exec together with its command", func(ctx SpecContext, hookFirst bool, want []string) {
+		s := sidecar("only", nodes(1), "--grace-period=1h", "--ttl=30s")
+		c := newLockDir().startIn(inPod, "job", pool, follow(s)...)
+		c.expectPool(ctx)
+		steps := []func(){
+			func() {
+				Expect(c.Signal(syscall.SIGUSR1)).To(Succeed())
+				Eventually(c.signals).WithContext(ctx).Should(ContainElement("first: USR1"))
+			},
+			func() {
+				Expect(s.Post(ctx, "/v1/drain")).Error().NotTo(HaveOccurred())
+				Eventually(c.Output).WithContext(ctx).Should(ContainSubstring("term ended"))
+			},
+		}
+		if hookFirst {
+			slices.Reverse(steps)
+		}
+		steps[0]()
+		steps[1]()
+		Eventually(c.signals).WithContext(ctx).Should(ConsistOf(want))
+		Consistently(c.signals).WithContext(ctx).Should(ConsistOf(want))
+		c.finish()
+		c.expectExitCode(ctx, 0)
+	},
+		Entry("after the hook", true, []string{"first: TERM", "first: USR1"}, SpecTimeout(behaviour.Timeout)),
+		Entry("before the hook, without a second signal", false, []string{"first: USR1"}, SpecTimeout(behaviour.Timeout)),
+	)
+
+	It("ends a standby", func(ctx SpecContext) {
+		s := sidecar("only", nodes(1))
+		Expect(s.Post(ctx, "/v1/drain")).Error().NotTo(HaveOccurred())
+		c := newLockDir().startIn(inPod, "job", pool, follow(s)...)
+		Eventually(c.Output).WithContext(ctx).Should(ContainSubstring("draining"))
+		Expect(c.Signal(syscall.SIGWINCH)).To(Succeed())
+		c.expectExitCode(ctx, 128+int(syscall.SIGWINCH))
 	}, SpecTimeout(behaviour.Timeout))
 })
 

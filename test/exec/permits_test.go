@@ -122,3 +122,30 @@ var _ = It("A command gets its stop signal in a drain, also after another signal
 	c.finish()
 	Consistently(c.Done()).WithContext(ctx).WithTimeout(500*time.Millisecond).ShouldNot(BeClosed(), "it waits again")
 }, SpecTimeout(behaviour.Timeout))
+
+var _ = DescribeTable("A command with a wrong --sidecar-control runs under a permit of its own sidecar",
+	func(ctx SpecContext, wrong func() string) {
+		dir, redis := newLockDir(), nodes(1)
+		s := sidecar("first", redis, "--require-command", "--grace-period=1h")
+		old := dir.start("old", pool, "--sidecar=http://"+s.Addr, "--sidecar-control="+wrong())
+		old.expectPool(ctx)
+		stepDown(ctx, s)
+		next := dir.start("next", sleeps, contend("next", redis)...)
+		Consistently(next.readLog).WithContext(ctx).WithTimeout(2*stopBudget).Should(BeEmpty(), "the hand-over waits")
+		old.finish()
+		next.expectReady(ctx)
+	},
+	Entry("if that port is closed", func() string {
+		gone := httptest.NewServer(http.NotFoundHandler())
+		gone.Close()
+		return gone.URL
+	}, SpecTimeout(behaviour.Timeout)),
+	Entry("if another program has that port", func() string {
+		other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		DeferCleanup(other.Close)
+		return other.URL
+	}, SpecTimeout(behaviour.Timeout)),
+	Entry("if another sidecar has that port", func() string {
+		return "http://" + sidecar("other", nodes(1)).Control
+	}, SpecTimeout(behaviour.Timeout)),
+)

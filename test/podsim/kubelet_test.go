@@ -111,7 +111,7 @@ func (p *pod) delete() {
 	}
 	c := p.sidecar
 	c.in(p.upTo(200*ms), func() {
-		c.deleted = true
+		c.step(candidate.Event{Kind: candidate.HookRan, Deleted: true})
 		if c.order(candidate.Event{Kind: hook}); stepsDown {
 			c.order(candidate.Event{Kind: candidate.StepDown})
 		}

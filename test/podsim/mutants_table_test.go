@@ -65,13 +65,12 @@ func mutants() []mutant {
 				`		m.emit(Effect{Kind: Begin, Start: m.start})`, `		m.launch(a)`)},
 		{"a permit counts from its arrival", overlap, in(worker, starts),
 			edit("internal/exec/guard/machine.go",
-				`	m.exits.note(now, e)`, `	e.Reply.Sent = now
-	m.exits.note(now, e)`)},
+				`	m.now, m.effects = now, m.effects[:0]`, `	m.now, m.effects, e.Reply.Sent = now, m.effects[:0], now`)},
 		{"the guard relies on its keeper", overlap, in(worker, frozenKeepers),
 			edit(runningFile, `		m.emit(Effect{Kind: Kill})`, ``)},
 		{"the guard ignores the grace period", "within its grace period", in(worker, frozenGuards),
 			edit(runningFile,
-				`case granted && a.FinishFor > 0:`, `case false:`)},
+				`case granted && a.Ending.Planned:`, `case false:`)},
 		{"the guard confirms the stop when the first process exits", overlap, in(worker, mixed),
 			edit(runningFile,
 				`		m.commandExited(e.Result)`, `		m.commandGone(e.Result, nil)

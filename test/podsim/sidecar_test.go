@@ -25,7 +25,6 @@ type sidecar struct {
 	attempts   int
 	signalled  bool
 	shown      election.Leadership
-	deleted    bool  // the hook has run
 	link       *link // to the forwarder
 
 	updateAt              time.Duration // of the next update for the forwarder
@@ -39,7 +38,7 @@ func (p *pod) startSidecar() {
 	c.machine = candidate.New(candidate.Settings{
 		StopBudget: p.times.StopBudget, Grace: p.grace, DrainTimeout: 25 * s, Retry: 200 * ms,
 		NativeSidecar: !p.mode.hasExec(), SeesWorkload: p.mode.hasExec(),
-		Forwards: p.mode.hasForward(), Restarts: p.mode == restarts,
+		Forwards: p.mode.hasForward(), Restarts: p.mode == restarts, DeletionHook: true,
 	})
 	if p.mode.hasForward() {
 		c.permits = forwarding.NewPermits(forwarding.Settings{
@@ -103,6 +102,7 @@ func (c *sidecar) leadership() election.Leadership {
 	m := c.machine
 	l := election.Leadership{
 		Role: election.Standby, State: m.Status(candidate.Status{}).State, Draining: m.Draining(), Retired: m.Retired(),
+		Ending: m.Ending(),
 	}
 	if c.remaining() > 0 {
 		l.Term = c.lease.term
@@ -110,8 +110,8 @@ func (c *sidecar) leadership() election.Leadership {
 	if m.Phase() == candidate.Active {
 		l.Role, l.ValidFor = election.Active, c.remaining()
 	}
-	if left := m.FinishFor(); left > 0 {
-		l.Finishing, l.FinishFor, l.HeldFor = true, left, c.remaining()
+	if l.Ending.Planned {
+		l.HeldFor = c.remaining()
 	}
 	return l
 }
@@ -188,10 +188,10 @@ func (c *sidecar) changed() {
 // reply is the state as podlease exec gets it.
 func (c *sidecar) reply() guard.Reply {
 	l := c.step(candidate.Event{Kind: candidate.Tick})
-	a := guard.ReplyOf(l)
-	a.StopBudget, a.GracePeriod, a.Forwards = c.times.StopBudget, c.machine.Grace(), c.permits != nil
-	a.PodEnds = l.Retired || l.Draining && c.deleted
-	return a
+	return guard.Reply{
+		Active: l.Active(), ValidFor: l.ValidFor, Ending: l.Ending, HeldFor: l.HeldFor, Term: l.Term, State: l.State,
+		StopBudget: c.times.StopBudget, Forwards: c.permits != nil,
+	}
 }
 
 // commandEnded handles the guard's report of an end.
@@ -207,7 +207,7 @@ func (c *sidecar) commandEnded(start permits.Start, outcome guard.Outcome) {
 
 func (c *sidecar) facts() forwarding.Facts {
 	return forwarding.Facts{
-		Leadership: c.step(candidate.Event{Kind: candidate.Tick}), HasCommand: c.commands.Live(c.now), Grace: c.grace,
+		Leadership: c.step(candidate.Event{Kind: candidate.Tick}), HasCommand: c.commands.Live(c.now),
 	}
 }
 

@@ -5,6 +5,8 @@ package guard
 import (
 	"syscall"
 	"time"
+
+	"github.com/podlease/podlease/pkg/election"
 )
 
 // hookLag is how long after the kubelet's signal the sidecar may report that the Pod is being deleted.
@@ -14,44 +16,70 @@ const hookLag = 10 * time.Second
 // the image, which may be any signal, and which podlease does not know. So in a Pod that is being
 // deleted, each signal counts.
 type exitRequests struct {
-	stopSignal syscall.Signal
+	stopSignal  syscall.Signal
+	inContainer bool
 
-	podEnds bool
-	last    syscall.Signal // 0 before the first signal
-	lastAt  time.Duration
-	// byKubelet is the last signal while the Pod is being deleted, or just before; 0 if there is none.
-	byKubelet syscall.Signal
+	deletion election.Deletion
+	last     receivedSignal
+	// certain is the first signal that always asks to exit. guessed is the first one in a Pod that is
+	// being deleted, or just before; a resume takes it back.
+	certain, guessed receivedSignal
 }
 
-func (e *exitRequests) note(now time.Duration, event Event) {
-	switch {
-	case event.Kind == Signalled:
-		e.noteSignal(now, event.Signal)
-	case event.Kind == Replied && event.Reply.Err == nil:
-		e.noteReply(now, event.Reply)
+// receivedSignal is a signal that the guard has got. The zero value is none.
+type receivedSignal struct {
+	number       syscall.Signal
+	at           time.Duration
+	whileRunning bool // the command's own process ran
+}
+
+// noteSignal records a signal.
+func (e *exitRequests) noteSignal(s receivedSignal) {
+	e.last = s
+	if e.certain.number == 0 && e.alwaysAsksToExit(s.number) {
+		e.certain = s
+	}
+	if e.podEnds() {
+		e.guess(s)
 	}
 }
 
-func (e *exitRequests) noteSignal(now time.Duration, sig syscall.Signal) {
-	e.last, e.lastAt = sig, now
-	if e.podEnds {
-		e.byKubelet = sig
-	}
-}
-
+// noteReply records what a reply says about the Pod. The hook and the kubelet's signal come in any
+// order, so a recent signal counts too. Outside a container, that needs a certain deletion: there, a
+// signal before a drain is not the kubelet's.
 func (e *exitRequests) noteReply(now time.Duration, a Reply) {
-	switch e.podEnds = a.PodEnds; {
-	case !e.podEnds:
-		e.byKubelet = 0
-	case now < e.lastAt+hookLag:
-		e.byKubelet = e.last
+	if a.Err != nil || a.FromStream && a.Ending.Deletion < e.deletion { // an event may be old
+		return
 	}
+	e.deletion = a.Ending.Deletion
+	switch {
+	case !e.podEnds():
+		e.guessed = receivedSignal{}
+	case now < e.last.at+hookLag && (e.inContainer || e.deletion == election.DeletionCertain):
+		e.guess(e.last)
+	}
+}
+
+func (e *exitRequests) guess(s receivedSignal) {
+	if !e.asksToExit(e.guessed.number) {
+		e.guessed = s
+	}
+}
+
+func (e *exitRequests) podEnds() bool { return e.deletion >= election.DeletionLikely }
+
+// asked reports whether a signal has asked the command to exit.
+func (e *exitRequests) asked() bool { return e.certain.number != 0 || e.asksToExit(e.guessed.number) }
+
+// askedWhileRunning reports whether such a signal has reached the command's own process.
+func (e *exitRequests) askedWhileRunning() bool {
+	return e.certain.whileRunning || e.guessed.whileRunning && e.asksToExit(e.guessed.number)
 }
 
 // asksToExit reports whether a signal asks a command to exit. That leaves out SIGHUP, after which
 // many programs only read their settings again.
 func (e *exitRequests) asksToExit(sig syscall.Signal) bool {
-	return e.alwaysAsksToExit(sig) || sig == e.byKubelet && sig != 0 && sig != syscall.SIGHUP
+	return e.alwaysAsksToExit(sig) || e.podEnds() && sig != 0 && sig != syscall.SIGHUP
 }
 
 // alwaysAsksToExit is asksToExit for a Pod that is not being deleted.

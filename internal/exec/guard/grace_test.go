@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 const (
@@ -22,7 +23,7 @@ func (s *fixture) keepFinishing(d time.Duration) {
 	for end := s.now() + d; ; advance(200 * time.Millisecond) {
 		a := standby("stepped down")
 		if a.Term = "one"; s.now() < grace {
-			a.FinishFor, a.HeldFor = grace-s.now(), valid
+			a.Ending, a.HeldFor = election.Ending{Planned: true, FinishFor: grace - s.now()}, valid
 		}
 		if s.reply(a); s.now() >= end {
 			return
@@ -74,11 +75,25 @@ func TestPlannedEndGivesTheGracePeriod(t *testing.T) {
 	}
 }
 
+func TestAnEventAboutAPlannedEndNeitherShortensNorExtendsThePermit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFixture(t)
+		f := s.activate("one")
+		advance(time.Second)
+		s.reply(guard.Reply{
+			FromStream: true, Term: "one", Ending: election.Ending{Planned: true, FinishFor: grace}, HeldFor: valid,
+		})
+		advance(grace)
+		f.wantAt(syscall.SIGTERM, time.Second)
+		f.wantAt(syscall.SIGKILL, valid+killIn)
+	})
+}
+
 func TestChildrenOfAShellThatDiesOfTheSignalHaveTheGracePeriod(t *testing.T) {
 	for code, kill := range map[int]time.Duration{143: grace, 0: 2 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			s, reply := newFixture(t), active("one")
-			reply.GracePeriod = grace
+			reply.Ending.Grace = grace
 			s.reply(reply)
 			f := s.commands()[0]
 			s.signals <- syscall.SIGTERM
@@ -107,9 +122,11 @@ func TestTheUserNamesTheSignalThatEndsATerm(t *testing.T) {
 	})
 }
 
+var deleted = election.Ending{Deletion: election.DeletionCertain}
+
 // deletions has both orders in which the kubelet's signal and the sidecar's hook can arrive.
 func deletions(reply guard.Reply, sig syscall.Signal) map[string][2]func(*fixture) {
-	reply.PodEnds = true
+	reply.Ending = deleted
 	hook := func(s *fixture) { s.reply(reply) }
 	signal := func(s *fixture) { s.signals <- sig; advance(time.Second) }
 	return map[string][2]func(*fixture){"signal first": {signal, hook}, "hook first": {hook, signal}}
@@ -132,6 +149,38 @@ func TestAStandbyEndsWithItsPodAndSurvivesAReload(t *testing.T) {
 	}
 }
 
+func TestASignalAroundADrainEndsAStandbyAsFarAsTheDeletionIsSure(t *testing.T) {
+	for _, c := range []struct {
+		deletion           election.Deletion
+		inPod, signalFirst bool
+		ends               bool
+	}{
+		{election.DeletionPossible, true, false, false},
+		{election.DeletionPossible, true, true, false},
+		{election.DeletionLikely, true, true, true},
+		{election.DeletionLikely, false, false, true},
+		{election.DeletionLikely, false, true, false},
+		{election.DeletionCertain, false, true, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFixture(t, func(cfg *guard.Config) { cfg.InPod = c.inPod })
+			drain := guard.Reply{Ending: election.Ending{Deletion: c.deletion}}
+			if !c.signalFirst {
+				s.reply(drain)
+				s.reply(guard.Reply{FromStream: true}) // an old event takes nothing back
+			}
+			s.signals <- syscall.SIGWINCH
+			advance(time.Second)
+			if c.signalFirst {
+				s.reply(drain)
+			}
+			if closed(s.done) != c.ends {
+				t.Errorf("%+v: the guard has ended = %t", c, !c.ends)
+			}
+		})
+	}
+}
+
 func TestSIGHUPEndsAWaitOutsideAContainer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFixture(t)
@@ -148,7 +197,7 @@ func TestTheStopSignalOfTheImageIsTheOnlyOne(t *testing.T) {
 				f := s.activate("one")
 				steps[0](s)
 				steps[1](s)
-				s.reply(guard.Reply{Reason: "shutting down", PodEnds: true})
+				s.reply(guard.Reply{Reason: "shutting down", Ending: deleted})
 				if f.count(syscall.SIGTERM) != 0 {
 					t.Errorf("signals %v, want no SIGTERM", f.signals())
 				}
@@ -170,7 +219,7 @@ func TestACommandThatOutlivesAnotherSignalGetsItsStopSignalBeforeSIGKILL(t *test
 				steps[0](s)
 				steps[1](s)
 				over := s.now()
-				s.reply(guard.Reply{Reason: "lost", PodEnds: true})
+				s.reply(guard.Reply{Reason: "lost", Ending: deleted})
 				advance(time.Minute)
 				f.wantAt(syscall.SIGTERM, over+killIn/2)
 				f.wantAt(syscall.SIGKILL, over+killIn)

@@ -23,14 +23,14 @@ type Reply struct {
 	// StopBudget is how long no other candidate can acquire the lease after this one stops being
 	// active.
 	StopBudget time.Duration
-	// FinishFor is how much longer the command may finish after a planned end of the term. HeldFor is
-	// the time left on the lease meanwhile.
-	FinishFor, HeldFor time.Duration
-	GracePeriod        time.Duration
+	Ending     election.Ending
+	// HeldFor is the time left on the lease while the command finishes after a planned end.
+	HeldFor time.Duration
+	// FromStream says that the request has failed, and that an event of the stream stands in for its
+	// reply. An event may be old, so it can end a term, but it extends no permit.
+	FromStream bool
 	// Forgetful says that the sidecar is of a release that does not remember its permits.
-	Forgetful bool
-	// PodEnds says that the Pod is being deleted.
-	PodEnds      bool
+	Forgetful    bool
 	Term         string
 	FencingToken uint64 // 0 without fencing
 	RunID        string // the run of scheduled work that the lease is for, or empty
@@ -43,21 +43,13 @@ type Reply struct {
 	Err error
 }
 
-// ReplyOf returns the parts of a reply that a leadership has.
-func ReplyOf(l election.Leadership) Reply {
-	return Reply{
-		Active: l.Active(), ValidFor: l.ValidFor, FinishFor: l.FinishFor, HeldFor: l.HeldFor,
-		Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: l.State, Reason: l.Reason,
-	}
-}
-
 // Interval returns how long to wait before the next request. While a command runs, the interval
 // reduces the time for stopping it, because a reply proves nothing about the time after its request.
 func (a Reply) Interval() time.Duration {
 	switch {
-	case a.Err != nil:
+	case a.Err != nil, a.FromStream:
 		return 100 * time.Millisecond
-	case a.Active, a.FinishFor > 0:
+	case a.Active, a.Ending.Planned:
 		return min(max(a.StopBudget/10, 20*time.Millisecond), 250*time.Millisecond)
 	}
 	return time.Second // the Leadership reports a change at once
@@ -123,12 +115,17 @@ func (l *latestStart) swap(start Start) (before Start) {
 	defer l.mu.Unlock()
 	before, l.start = l.start, start
 	if start.Number != 0 {
-		select {
-		case l.changed <- struct{}{}:
-		default:
-		}
+		l.wake()
 	}
 	return before
+}
+
+// wake makes Follow ask at once.
+func (l *latestStart) wake() {
+	select {
+	case l.changed <- struct{}{}:
+	default:
+	}
 }
 
 func (l *latestStart) get() Start {

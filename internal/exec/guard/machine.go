@@ -74,13 +74,20 @@ type Machine struct {
 // NewMachine returns a machine that has waited for the lease since now.
 func NewMachine(now time.Duration, s Settings) *Machine {
 	s.StopSignal = cmp.Or(s.StopSignal, syscall.SIGTERM)
-	return &Machine{Settings: s, now: now, wait: leaseWait{began: now}, exits: exitRequests{stopSignal: s.StopSignal}}
+	exits := exitRequests{stopSignal: s.StopSignal, inContainer: s.InPod || s.Init}
+	return &Machine{Settings: s, now: now, wait: leaseWait{began: now}, exits: exits}
 }
 
 // Step handles one event. The result is valid until the next step.
 func (m *Machine) Step(now time.Duration, e Event) []Effect {
 	m.now, m.effects = now, m.effects[:0]
-	m.exits.note(now, e)
+	switch e.Kind {
+	case Signalled:
+		m.exits.noteSignal(receivedSignal{e.Signal, now, m.phase == running && m.command.orphansBy == 0})
+	case Replied:
+		m.exits.noteReply(now, e.Reply)
+	default:
+	}
 	switch m.phase {
 	case waiting, asking:
 		m.stepWaiting(e)
@@ -109,8 +116,8 @@ func (m *Machine) emit(e Effect) { m.effects = append(m.effects, e) }
 
 // commandGone decides what follows a start.
 func (m *Machine) commandGone(result Result, err error) {
-	c := &m.command
-	if errors.Is(err, ErrTooLate) && c.exitAsked() {
+	c, asked := &m.command, m.exits.asked()
+	if errors.Is(err, ErrTooLate) && asked {
 		result, err = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}, nil
 	}
 	lost := c.lost || result.Interrupted
@@ -124,17 +131,17 @@ func (m *Machine) commandGone(result Result, err error) {
 		m.report(Interrupted, nil)
 	case err != nil:
 		m.report(Failed, &Effect{Kind: Exit, Err: err})
-	case lost && !c.exitAsked() && m.ExitOnLoss:
+	case lost && !asked && m.ExitOnLoss:
 		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: errLostBefore.Error()}})
-	case lost && !c.exitAsked():
+	case lost && !asked:
 		m.report(Interrupted, nil)
-	case result.Code != 0 && !c.exitAsked():
+	case result.Code != 0 && !asked:
 		m.report(Failed, &Effect{Kind: Exit, Code: result.Code})
 	case result.Code != 0, c.runID == "":
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case lost:
 		m.report(Finished, exitAfterRecord(errLostBefore))
-	case m.InPod && max(c.bySignal, c.byKubelet) == askedWhileRunning:
+	case m.InPod && m.exits.askedWhileRunning():
 		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
 		m.report(Finished, &Effect{Kind: Exit})
 	default:

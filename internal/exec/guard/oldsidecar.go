@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 // hold takes the place of a permit beside a sidecar of a release without permits. It is an open
@@ -31,16 +32,26 @@ func (s *Sidecar) askOldSidecar(ctx context.Context, start Start) (sidecarclient
 		if h, err = s.openHold(ctx, start); err != nil {
 			return sidecarclient.Leadership{}, s.controlError(err)
 		}
-		if s.swapHold(h).close(); s.start.get() != start { // Ended has come first
+		s.swapHold(h).close()
+		if s.start.get() != start { // Ended has come first
 			h.close()
 		}
 	}
 	l, err := s.askState(ctx)
-	if h.conn == nil { // only the stop budget protects a hand-over
-		l.FinishForMs, l.HeldForMs = 0, 0
-	}
 	l.Permits = false
 	return l, err
+}
+
+// oldDeletion returns what a sidecar without Document.Deletion says about its Pod. One without permits
+// does not say who has ordered a drain.
+func oldDeletion(l sidecarclient.Leadership) election.Deletion {
+	switch {
+	case l.Retired, l.Draining && (l.Deleted || !l.Permits):
+		return election.DeletionCertain
+	case l.Draining:
+		return election.DeletionPossible
+	}
+	return election.NotDeleted
 }
 
 func (s *Sidecar) openHold(ctx context.Context, start Start) (hold, error) {
@@ -52,7 +63,7 @@ func (s *Sidecar) openHold(ctx context.Context, start Start) (hold, error) {
 	accepted, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		path := "/v1/command/running?term=" + url.QueryEscape(start.Term)
-		ended <- s.at(s.Control).Hold(ctx, path, requestTimeout, func() { close(accepted) })
+		ended <- s.at(s.Control()).Hold(ctx, path, requestTimeout, func() { close(accepted) })
 	}()
 	select {
 	case <-accepted:

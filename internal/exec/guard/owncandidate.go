@@ -61,8 +61,11 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error 
 		changed := o.Candidate.Changed()
 		start, sent := o.start.get(), o.clock()
 		l := o.Candidate.Leadership()
-		a := ReplyOf(l)
-		a.Sent, a.Start, a.StopBudget = sent, start.Number, o.stopBudget
+		a := Reply{
+			Sent: sent, Start: start.Number, Active: l.Active(), ValidFor: l.ValidFor, StopBudget: o.stopBudget,
+			Ending: l.Ending, HeldFor: l.HeldFor,
+			Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: l.State, Reason: l.Reason,
+		}
 		if !a.Active && o.connecting(l.Quorum.Needed) {
 			a.State, a.Reason = election.StateContending, "asking the nodes"
 		}

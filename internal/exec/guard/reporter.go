@@ -13,6 +13,8 @@ type Reporter struct {
 	Control string // the sidecar's control address
 	Program string // see sidecarclient.CommandHeader
 	Start   uint64
+	// HTTP sends the reports. If it is nil, each one has a connection of its own.
+	HTTP sidecarclient.Doer
 }
 
 // Lives reports that a process of the command lives. After a lost report, the sidecar may let the
@@ -28,7 +30,10 @@ func (r Reporter) post(ctx context.Context, path string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	client := sidecarclient.Direct()
-	defer client.CloseIdleConnections()
-	_, _ = sidecarclient.Client{URL: r.Control, HTTP: client, Command: r.Program, Start: r.Start}.Post(ctx, path)
+	if r.HTTP == nil {
+		direct := sidecarclient.Direct()
+		defer direct.CloseIdleConnections()
+		r.HTTP = direct
+	}
+	_, _ = sidecarclient.Client{URL: r.Control, HTTP: r.HTTP, Command: r.Program, Start: r.Start}.Post(ctx, path)
 }

@@ -22,32 +22,18 @@ type command struct {
 	permit    term.Permit
 	forgetful bool           // see Reply.Forgetful
 	confirmed time.Duration  // when the guard sent the last request whose reply extended the permit
-	grace     time.Duration  // see Reply.GracePeriod
+	grace     time.Duration  // the whole grace period
 	ordered   stopping.Order // the keeper's last order, without its action
 
-	over          bool          // the term has ended
-	lost          bool          // it has ended while the command's own process ran
-	bySignal      exitRequest   // by a signal that always asks to exit
-	byKubelet     exitRequest   // by another signal, while the Pod is being deleted
-	gotLastSignal bool          // the last signal has come while the command's own process ran
-	orphansBy     time.Duration // when the other processes get SIGKILL; 0 while that process runs
-	killed        bool
+	over      bool          // the term has ended
+	lost      bool          // it has ended while the command's own process ran
+	asked     bool          // exitRequests.asked at the last step
+	orphansBy time.Duration // when the other processes get SIGKILL; 0 while that process runs
+	killed    bool
 }
 
-// exitRequest says whether a signal has asked the guard to exit, and whether the command's own
-// process still ran then.
-type exitRequest uint8
-
-const (
-	notAsked exitRequest = iota
-	askedAfterExit
-	askedWhileRunning
-)
-
-func (c *command) exitAsked() bool { return max(c.bySignal, c.byKubelet) != notAsked }
-
 func (m *Machine) launch(a Reply) {
-	m.phase, m.command = running, command{runID: a.RunID, forgetful: a.Forgetful, grace: a.GracePeriod}
+	m.phase, m.command = running, command{runID: a.RunID, forgetful: a.Forgetful, grace: a.Ending.Grace}
 	c := &m.command
 	c.permit.Forwards = a.Forwards
 	c.extend(a)
@@ -83,7 +69,10 @@ func (m *Machine) stepRunning(e Event) {
 		m.order(stopping.Idle, 0)
 	case Tick, Broken, Done: // without replies, the permit ends
 	}
-	m.noteKubelet()
+	if e.Kind == Replied && m.exits.asked() && !c.asked { // the deletion shows that an earlier signal was the kubelet's
+		m.hold()
+	}
+	c.asked = m.exits.asked()
 	if m.now >= c.permit.Ends {
 		m.endTerm("the candidate has not confirmed in time that it is still active")
 	}
@@ -116,7 +105,7 @@ func (m *Machine) nextCheck() time.Duration {
 // order sends an action, or only news if there is none.
 func (m *Machine) order(action stopping.Action, sig syscall.Signal) {
 	c := &m.command
-	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: c.exitAsked() && m.exits.podEnds}
+	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: m.exits.asked() && m.exits.podEnds()}
 	if o == c.ordered && action == stopping.NoAction {
 		return
 	}
@@ -129,8 +118,8 @@ func (m *Machine) order(action stopping.Action, sig syscall.Signal) {
 func (m *Machine) applyReply(a Reply) {
 	c := &m.command
 	granted, finishing := a.Start == m.start.Number && a.Term == m.start.Term, c.permit.FinishBy != 0
-	if granted {
-		c.grace = a.GracePeriod
+	if granted && !a.FromStream {
+		c.grace = a.Ending.Grace
 	}
 	switch {
 	case a.Err != nil, c.killed:
@@ -142,9 +131,11 @@ func (m *Machine) applyReply(a Reply) {
 		c.extend(a)
 	case a.Active && finishing: // a drain has been resumed
 		c.extendDeadline(a.Sent, a.ValidFor)
-	case granted && a.FinishFor > 0:
-		c.permit.FinishBy = max(c.permit.FinishBy, a.Sent+a.FinishFor)
-		c.extendDeadline(a.Sent, a.HeldFor)
+	case granted && a.Ending.Planned:
+		c.permit.FinishBy = max(c.permit.FinishBy, a.Sent+a.Ending.FinishFor)
+		if !a.FromStream {
+			c.extendDeadline(a.Sent, a.HeldFor)
+		}
 		m.endTerm(a.Reason)
 	case !c.over || finishing:
 		c.permit.Deadline = min(c.permit.Deadline, m.stopBudgetBegins()+c.permit.Budget)
@@ -187,34 +178,11 @@ func (m *Machine) endTerm(reason string) {
 
 // pass passes a signal of the guard to the keeper.
 func (m *Machine) pass(sig syscall.Signal) {
-	c := &m.command
-	c.gotLastSignal = c.orphansBy == 0
 	if !m.exits.asksToExit(sig) {
 		m.order(stopping.Pass, sig)
 		return
 	}
 	m.order(stopping.PassExit, sig)
-	if m.exits.alwaysAsksToExit(sig) {
-		m.askToExit(&c.bySignal)
-	}
-}
-
-// noteKubelet follows the guess that a signal has come from the kubelet. The sidecar may report the
-// deletion only after the guard has passed the signal on, and a resume takes the deletion back.
-func (m *Machine) noteKubelet() {
-	switch c := &m.command; {
-	case !m.exits.podEnds:
-		c.byKubelet = notAsked
-	case c.byKubelet == notAsked && m.exits.asksToExit(m.exits.byKubelet) &&
-		!m.exits.alwaysAsksToExit(m.exits.byKubelet):
-		m.askToExit(&c.byKubelet)
-	}
-}
-
-func (m *Machine) askToExit(by *exitRequest) {
-	if *by = max(*by, askedAfterExit); m.command.gotLastSignal {
-		*by = askedWhileRunning
-	}
 	m.hold()
 }
 
@@ -234,7 +202,7 @@ func (m *Machine) hold() {
 // first process. So its children have the grace period.
 func (m *Machine) commandExited(result Result) {
 	c, grace := &m.command, orphanGrace
-	if result.Signalled && (c.over || c.exitAsked() || result.Interrupted) {
+	if result.Signalled && (c.over || c.asked || result.Interrupted) {
 		grace = max(grace, c.grace)
 	}
 	c.orphansBy = m.now + grace

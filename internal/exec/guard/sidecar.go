@@ -3,13 +3,15 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -38,25 +40,32 @@ const (
 // because the guard knows when it sent the request. After an event of the stream, the guard sends
 // the next request at once.
 type Sidecar struct {
-	// URL is the address of the read-only endpoints, and Control that of the control endpoints.
-	URL, Control string
-	Clock        func() time.Duration
-	Log          logr.Logger
+	// URL is the address of the read-only endpoints.
+	URL string
+	// HTTP sends the requests. Replace it only before Follow.
+	HTTP  *http.Client
+	Clock func() time.Duration
+	Log   logr.Logger
 
-	id     string // see sidecarclient.CommandHeader
-	client *http.Client
-	start  *latestStart
-	old    bool // the sidecar grants no permits; only Follow uses it
+	id    string // see sidecarclient.CommandHeader
+	start *latestStart
 
-	mu   sync.Mutex
-	hold hold
+	// Only Follow uses these.
+	old     bool           // the sidecar grants no permits
+	checked netip.AddrPort // the control address that the sidecar named when findControl last succeeded
+
+	mu         sync.Mutex
+	control    string                  // the address of the control endpoints
+	disconnect context.CancelFunc      // ends the request that connect keeps open
+	event      *sidecarclient.Document // the latest one of the stream; nil once Follow has taken it
+	hold       hold
 }
 
 // NewSidecar returns the leadership of the sidecar at these addresses.
 func NewSidecar(address, control string, clock func() time.Duration, log logr.Logger) *Sidecar {
 	return &Sidecar{
-		URL: address, Control: control, Clock: clock, Log: log, id: rand.Text(),
-		client: sidecarclient.Direct(), start: newLatestStart(),
+		URL: address, HTTP: sidecarclient.Direct(), Clock: clock, Log: log,
+		id: rand.Text(), start: newLatestStart(), control: control, disconnect: func() {},
 	}
 }
 
@@ -73,7 +82,7 @@ func (s *Sidecar) LeadContainer() (end func()) {
 
 // Follow implements Leadership.
 func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
-	defer s.client.CloseIdleConnections()
+	defer s.HTTP.CloseIdleConnections()
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	// Try to connect before the first request. Otherwise a sidecar with --require-command replies
@@ -84,25 +93,16 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	case <-tried:
 	case <-ctx.Done():
 	}
-	changes := make(chan Reply)
-	helpers.Go(func() { s.stream(ctx, changes) })
-	var change *Reply
-	var last Reply // without an error
+	helpers.Go(func() { s.stream(ctx) })
 	for beatAt := s.Clock(); ctx.Err() == nil; {
 		if now := s.Clock(); now >= beatAt {
 			beatAt = now + heartbeatInterval
-			helpers.Go(func() { s.heartbeat(ctx) })
+			// connect logs the errors, and an older sidecar does not know the endpoint.
+			helpers.Go(func() { _, _ = s.heartbeat(ctx, s.Control()) })
 		}
 		a := s.ask(ctx)
-		if a.Err != nil && change != nil && !change.Active {
-			// Without a reply, the end of a term in the stream still counts. An event has no headers.
-			change.Start, change.PodEnds, change.GracePeriod = a.Start, last.PodEnds, last.GracePeriod
-			a = *change
-		}
-		if report(a); a.Err == nil {
-			last = a
-		}
-		change = s.waitForNext(ctx, changes, a)
+		report(a)
+		s.waitForNext(ctx, a)
 	}
 	return nil
 }
@@ -112,7 +112,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 func (s *Sidecar) connect(ctx context.Context, tried func()) {
 	var last string
 	for ctx.Err() == nil {
-		err := s.controlError(s.at(s.Control).Hold(ctx, "/v1/command?heartbeat=true", requestTimeout, tried))
+		err := s.controlError(s.connectOnce(ctx, tried))
 		tried()
 		text := ""
 		if err != nil {
@@ -126,6 +126,16 @@ func (s *Sidecar) connect(ctx context.Context, tried func()) {
 	}
 }
 
+func (s *Sidecar) connectOnce(ctx context.Context, connected func()) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.mu.Lock()
+	client := s.at(s.control)
+	s.disconnect = cancel
+	s.mu.Unlock()
+	return client.Hold(ctx, "/v1/command?heartbeat=true", requestTimeout, connected)
+}
+
 func sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -135,61 +145,81 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// heartbeat ignores errors: connect logs them, and an older sidecar does not know the endpoint.
-func (s *Sidecar) heartbeat(ctx context.Context) {
+func (s *Sidecar) heartbeat(ctx context.Context, address string) (sidecarclient.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, _ = s.at(s.Control).Post(ctx, "/v1/command/alive")
+	return s.at(address).Post(ctx, "/v1/command/alive")
 }
 
 func (s *Sidecar) at(address string) sidecarclient.Client {
-	return sidecarclient.Client{URL: address, HTTP: s.client, Command: s.id}
+	return sidecarclient.Client{URL: address, HTTP: s.HTTP, Command: s.id}
 }
 
-// waitForNext waits until the next request is due. If an event of the stream ends the wait, it
-// returns that event.
-func (s *Sidecar) waitForNext(ctx context.Context, changes <-chan Reply, last Reply) *Reply {
+// waitForNext waits until the next request is due.
+func (s *Sidecar) waitForNext(ctx context.Context, last Reply) {
 	timer := time.NewTimer(last.Interval())
 	defer timer.Stop()
 	select {
-	case a := <-changes:
-		return &a
 	case <-s.start.changed:
 	case <-timer.C:
 	case <-ctx.Done():
 	}
-	return nil
 }
 
-// ask asks for a permit after Begin, and otherwise only for the state.
+// ask asks for a permit after Begin, and otherwise only for the state. Without a reply, the end of a
+// term in the stream still counts.
 func (s *Sidecar) ask(ctx context.Context) Reply {
-	start, sent := s.start.get(), s.Clock()
-	var l sidecarclient.Leadership
-	var err error
-	switch {
-	case start.Number == 0:
-		if l, err = s.askState(ctx); err == nil {
-			s.old = !l.Permits
-		}
-	case s.old:
-		l, err = s.askOldSidecar(ctx, start)
-	default:
-		l, err = s.askPermit(ctx, start)
-	}
+	event, start, sent := s.swapEvent(nil), s.start.get(), s.Clock()
+	l, err := s.request(ctx, start)
 	if err == nil && l.Active && l.Term == "" {
 		err = fmt.Errorf("the leadership document of the sidecar at %s names no term", s.URL)
 	}
 	if err != nil {
-		return Reply{Sent: sent, Start: start.Number, Err: err}
+		event = cmp.Or(s.swapEvent(nil), event)
+		if event == nil || event.Active {
+			return Reply{Sent: sent, Start: start.Number, Err: err}
+		}
+		l = sidecarclient.Leadership{Document: *event, Permits: !s.old}
 	}
-	a := replyOf(l.Document)
-	a.Sent, a.Start, a.StopBudget = sent, start.Number, l.StopBudget // without a stop budget, the command gets no SIGTERM
-	a.Forwards, a.GracePeriod, a.Forgetful = l.Forwards, l.GracePeriod, !l.Permits
-	a.FinishFor, a.HeldFor = time.Duration(l.FinishForMs)*time.Millisecond, time.Duration(l.HeldForMs)*time.Millisecond
-	// A drain alone is no deletion, but an older sidecar does not say which one it is.
-	a.PodEnds = l.Retired || l.Draining && (l.Deleted || !l.Permits)
-	return a
+	if s.old && s.currentHold().conn == nil { // only the stop budget protects a hand-over
+		l.FinishForMs, l.HeldForMs = 0, 0
+	}
+	return Reply{
+		Sent: sent, Start: start.Number, FromStream: err != nil, Forgetful: !l.Permits,
+		Active: l.Active, ValidFor: milliseconds(l.ValidForMs), StopBudget: l.StopBudget, Forwards: l.Forwards,
+		Ending: endingOf(l), HeldFor: milliseconds(l.HeldForMs),
+		Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: election.State(l.State), Reason: l.Reason,
+	}
 }
+
+func (s *Sidecar) request(ctx context.Context, start Start) (sidecarclient.Leadership, error) {
+	switch {
+	case start.Number == 0:
+		l, err := s.askState(ctx)
+		if err == nil {
+			s.old = !l.Permits
+			s.findControl(ctx, l)
+		}
+		return l, err
+	case s.old:
+		return s.askOldSidecar(ctx, start)
+	}
+	return s.askPermit(ctx, start)
+}
+
+// endingOf reads the candidate's Ending from a reply or an event.
+func endingOf(l sidecarclient.Leadership) election.Ending {
+	e := election.Ending{
+		Planned: l.FinishForMs > 0, FinishFor: milliseconds(l.FinishForMs),
+		Grace: cmp.Or(milliseconds(l.GracePeriodMs), l.GracePeriod), Deletion: oldDeletion(l),
+	}
+	if i := slices.Index(sidecarclient.Deletions(), l.Deletion); i > 0 {
+		e.Deletion = election.Deletion(i) //nolint:gosec // the list is short
+	}
+	return e
+}
+
+func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 func (s *Sidecar) askState(ctx context.Context) (sidecarclient.Leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -204,28 +234,26 @@ func (s *Sidecar) askState(ctx context.Context) (sidecarclient.Leadership, error
 func (s *Sidecar) askPermit(ctx context.Context, start Start) (sidecarclient.Leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	client := s.at(s.Control)
+	client := s.at(s.Control())
 	client.Start = start.Number
 	l, err := client.Permit(ctx)
 	return l, s.controlError(err)
 }
 
-func replyOf(d sidecarclient.Document) Reply {
-	return Reply{
-		Active: d.Active, ValidFor: time.Duration(d.ValidForMs) * time.Millisecond,
-		Term: d.Term, FencingToken: d.FencingToken, RunID: d.RunID, State: election.State(d.State), Reason: d.Reason,
-	}
+func (s *Sidecar) swapEvent(event *sidecarclient.Document) (before *sidecarclient.Document) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before, s.event = s.event, event
+	return before
 }
 
-// stream sends each event of the sidecar to changes until ctx ends. Without a stream, the guard
+// stream passes each event of the sidecar to Follow until ctx ends. Without a stream, the guard
 // notices changes only with its next request.
-func (s *Sidecar) stream(ctx context.Context, changes chan<- Reply) {
+func (s *Sidecar) stream(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := s.at(s.URL).Watch(ctx, func(d sidecarclient.Document) {
-			select {
-			case changes <- replyOf(d):
-			case <-ctx.Done():
-			}
+			s.swapEvent(&d)
+			s.start.wake()
 		})
 		if err != nil && ctx.Err() == nil {
 			s.Log.V(1).Info("event stream ended: podlease exec opens it again", "reason", err.Error())
@@ -243,24 +271,24 @@ func (s *Sidecar) Contact() Contact {
 	if h := s.currentHold(); h.start == start {
 		return Contact{Hold: h.conn}
 	}
-	return Contact{Reporter: Reporter{Control: s.Control, Program: s.id, Start: start}}
+	return Contact{Reporter: Reporter{Control: s.Control(), Program: s.id, Start: start}}
 }
 
 // Stopping implements Leadership.
 func (s *Sidecar) Stopping(ctx context.Context, term string) error {
-	_, err := s.at(s.Control).Post(ctx, "/v1/command/stopping?term="+url.QueryEscape(term))
+	_, err := s.at(s.Control()).Post(ctx, "/v1/command/stopping?term="+url.QueryEscape(term))
 	return s.controlError(err)
 }
 
 // RecordRun implements Leadership.
 func (s *Sidecar) RecordRun(ctx context.Context) error {
-	_, err := s.at(s.Control).Post(ctx, "/v1/command/succeeded")
+	_, err := s.at(s.Control()).Post(ctx, "/v1/command/succeeded")
 	return s.controlError(err)
 }
 
 // Ended implements Leadership.
 func (s *Sidecar) Ended(ctx context.Context, outcome Outcome) error {
-	client := s.at(s.Control)
+	client := s.at(s.Control())
 	client.Start = s.start.swap(Start{}).Number
 	s.swapHold(hold{}).close()
 	path := "/v1/stopped"
@@ -272,16 +300,4 @@ func (s *Sidecar) Ended(ctx context.Context, outcome Outcome) error {
 		return nil // no hand-over waits for the command
 	}
 	return s.controlError(err)
-}
-
-// controlError names the address and its flag, unless the sidecar has explained the error.
-func (s *Sidecar) controlError(err error) error {
-	if err == nil {
-		return nil
-	}
-	if e, ok := errors.AsType[*sidecarclient.StatusError](err); ok && e.Reason != "" && e.Code != http.StatusNotFound {
-		return fmt.Errorf("the sidecar answered: %s", e.Reason)
-	}
-	return fmt.Errorf("the sidecar's control address %s: %w: if the address is wrong, set --sidecar-control",
-		s.Control, err)
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 const (
@@ -169,20 +170,27 @@ func TestFollowReportsValidRepliesAndErrors(t *testing.T) {
 
 func TestStandbyEventEndsTheTermIfTheSidecarDoesNotReply(t *testing.T) {
 	f, _, updates := startFollowing(t)
-	f.set(func(w http.ResponseWriter) {
-		w.Header().Set("Podlease-Grace-Period", "1m")
-		replies(http.StatusOK, activeDocument)(w)
-	})
-	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && a.GracePeriod > 0 })
+	f.set(withPermits(activeDocument))
+	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && !a.Forgetful })
 	f.set(func(http.ResponseWriter) { <-f.done }) // no reply
 	f.events <- activeDocument                    // must not extend the term, because the event may be old
 	if a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Err != nil || !a.Active }); a.Err == nil {
 		t.Errorf("%+v, want an error", a)
 	}
-	go func() { f.events <- standbyDocument }()
+	f.events <- `{"lock":"orders","term":"one","finishForMs":9000,"gracePeriodMs":60000,"deletion":"likely"}`
 	a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Err == nil && !a.Active })
-	if a.Reason != "stepping down" || a.GracePeriod != time.Minute {
-		t.Errorf("%+v, want the event's reason \"stepping down\", and the grace period of the last reply", a)
+	want := election.Ending{
+		Planned: true, FinishFor: 9 * time.Second, Grace: time.Minute, Deletion: election.DeletionLikely,
+	}
+	if a.Ending != want || !a.FromStream || a.Interval() != 100*time.Millisecond {
+		t.Errorf("%+v, want an event with %+v, and the next request after 100 ms", a, want)
+	}
+}
+
+func withPermits(document string) func(http.ResponseWriter) {
+	return func(w http.ResponseWriter) {
+		w.Header().Set("Podlease-Permits", "true")
+		replies(http.StatusOK, document)(w)
 	}
 }
 
@@ -227,7 +235,7 @@ func TestErrorAtTheControlAddressNamesTheFlag(t *testing.T) {
 		if err == nil {
 			t.Fatalf("%s: no error", name)
 		}
-		for _, part := range []string{text, s.Control, "--sidecar-control"} {
+		for _, part := range []string{text, s.Control(), "--sidecar-control"} {
 			if !strings.Contains(err.Error(), part) {
 				t.Errorf("%s: %q does not contain %s", name, err, part)
 			}
@@ -276,10 +284,7 @@ func TestOnlyASidecarThatWaitsForTheCommandGivesAPermit(t *testing.T) {
 
 func TestAFailedRequestDoesNotMakeTheSidecarAnOldOne(t *testing.T) {
 	f, s, updates := startFollowing(t)
-	f.set(func(w http.ResponseWriter) {
-		w.Header().Set("Podlease-Permits", "true")
-		replies(http.StatusOK, activeDocument)(w)
-	})
+	f.set(withPermits(activeDocument))
 	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && !a.Forgetful })
 	f.set(replies(http.StatusBadGateway, ""))
 	waitForReply(t, updates, func(a guard.Reply) bool { return a.Err != nil })
@@ -294,7 +299,7 @@ func TestAFailedRequestDoesNotMakeTheSidecarAnOldOne(t *testing.T) {
 	}
 }
 
-func TestADrainIsADeletionOnlyIfTheHookHasSentIt(t *testing.T) {
+func TestTheDrainOfAnOlderSidecarIsADeletionOnlyIfTheHookHasSentIt(t *testing.T) {
 	f, _, updates := startFollowing(t)
 	for _, deleted := range []bool{false, true} {
 		f.set(func(w http.ResponseWriter) {
@@ -303,7 +308,7 @@ func TestADrainIsADeletionOnlyIfTheHookHasSentIt(t *testing.T) {
 			replies(http.StatusOK, fmt.Sprintf(`{"lock":"orders","draining":true,"reason":"%t"}`, deleted))(w)
 		})
 		a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Reason == strconv.FormatBool(deleted) })
-		if a.PodEnds != deleted {
+		if (a.Ending.Deletion >= election.DeletionLikely) != deleted {
 			t.Errorf("deleted is %t: %+v", deleted, a)
 		}
 	}

@@ -55,8 +55,8 @@ func (m *Machine) endOfWait(e Event) *Effect {
 		err = &exit.Error{Code: 0, Text: "the command does not start: " + e.Reply.Reason}
 	case e.Kind == Signalled && (m.exits.asksToExit(e.Signal) || e.Signal == syscall.SIGHUP && !m.Init):
 		err = endedBy(e.Signal)
-	case m.exits.byKubelet != 0:
-		err = endedBy(m.exits.byKubelet)
+	case m.exits.guessed.number != 0:
+		err = endedBy(m.exits.guessed.number)
 	default:
 		return nil
 	}

@@ -75,6 +75,8 @@ type Leadership struct {
 	StopBudget, GracePeriod time.Duration
 	// Forwards, Permits and Deleted are the values of their headers.
 	Forwards, Permits, Deleted bool
+	// Control is the value of ControlHeader, or empty.
+	Control string
 }
 
 // Leadership asks whether the sidecar is active.
@@ -99,6 +101,7 @@ func (c Client) leadership(ctx context.Context, method, path string, want int) (
 	return Leadership{
 		Document: d, StopBudget: budget, GracePeriod: grace, Forwards: header.Get(ForwardHeader) == "true",
 		Permits: header.Get(PermitsHeader) == "true", Deleted: header.Get(DeletedHeader) == "true",
+		Control: header.Get(ControlHeader),
 	}, err
 }
 

@@ -28,8 +28,11 @@ const StartHeader = "Podlease-Start"
 // PermitsHeader is "true" in every reply of a sidecar that grants permits to podlease exec.
 const PermitsHeader = "Podlease-Permits"
 
-// DeletedHeader is "true" in every reply after the sidecar's hook has announced the Pod's deletion.
+// DeletedHeader is "true" in every reply while the Pod's deletion is certain.
 const DeletedHeader = "Podlease-Deleted"
+
+// ControlHeader has the address of the control endpoints in every reply, such as 127.0.0.1:8485.
+const ControlHeader = "Podlease-Control"
 
 // HookHeader is "true" if the sidecar's own container in an injected Pod sends a request. Its preStop
 // hook does that when the Pod is deleted.
@@ -59,9 +62,14 @@ type Document struct {
 	// end of the term; 0 if it may not, or has finished.
 	FinishForMs int64 `json:"finishForMs,omitempty"`
 	// HeldForMs is like ValidForMs, but for the lease while the app finishes.
-	HeldForMs int64  `json:"heldForMs,omitempty"`
-	Quorum    Quorum `json:"quorum"`
-	Draining  bool   `json:"draining"`
+	HeldForMs int64 `json:"heldForMs,omitempty"`
+	// GracePeriodMs is the value of GracePeriodHeader, which an event does not have.
+	GracePeriodMs int64 `json:"gracePeriodMs,omitempty"`
+	// Deletion says how sure the sidecar is that its Pod is being deleted. It is empty unless Draining
+	// or Retired, and in the document of an older sidecar.
+	Deletion Deletion `json:"deletion,omitempty"`
+	Quorum   Quorum   `json:"quorum"`
+	Draining bool     `json:"draining"`
 	// Retired says that the workload will be stopped soon, and may act until then.
 	Retired bool `json:"retired,omitempty"`
 	// State is one of the values of election.State, for programs.
@@ -71,6 +79,12 @@ type Document struct {
 	// AsOf is when the candidate computed the reply.
 	AsOf Time `json:"asOf"`
 }
+
+// Deletion is the text of an election.Deletion.
+type Deletion string
+
+// Deletions returns the text of each election.Deletion, at its index.
+func Deletions() []Deletion { return []Deletion{"", "possible", "likely", "certain"} }
 
 // Time is encoded in UTC with milliseconds.
 type Time struct{ time.Time }

@@ -23,7 +23,6 @@ import (
 type Candidate interface {
 	Leadership() election.Leadership
 	Changed() <-chan struct{}
-	GracePeriod() time.Duration
 }
 
 // Config has the settings of a Forwarder.
@@ -220,10 +219,7 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 }
 
 func (f *Forwarder) facts(candidate Candidate) Facts {
-	return Facts{
-		Leadership: candidate.Leadership(), HasCommand: f.cfg.HasCommand(),
-		Grace: candidate.GracePeriod(), Other: f.directory.holder(),
-	}
+	return Facts{Leadership: candidate.Leadership(), HasCommand: f.cfg.HasCommand(), Other: f.directory.holder()}
 }
 
 func (f *Forwarder) stands(u Update, later Facts) bool {

@@ -66,7 +66,6 @@ type Facts struct {
 	election.Leadership
 	// HasCommand says that a command runs under podlease exec.
 	HasCommand bool
-	Grace      time.Duration
 	// Other is the last holder that the nodes have named.
 	Other protocol.Holder
 }
@@ -92,8 +91,8 @@ func (p *Permits) Update(now time.Duration, f Facts) Update {
 	if s.term() != "" {
 		holder = protocol.Holder{}
 	}
-	due := p.changed(now, s) || now >= p.orderAt || p.sent.Holder != holder || p.grace != f.Grace
-	if p.grace = f.Grace; due {
+	due := p.changed(now, s) || now >= p.orderAt || p.sent.Holder != holder || p.grace != f.Ending.Grace
+	if p.grace = f.Ending.Grace; due {
 		p.order(now, s, holder)
 		p.orderAt = now + p.interval
 	}
@@ -117,9 +116,9 @@ func (p *Permits) state(f Facts) state {
 		p.commandTerm = f.Term
 	}
 	s := state{
-		Leadership: f.Leadership, toldToStop: f.Term == p.commandTerm || f.Draining || f.Retired && p.stepsDown,
+		Leadership: f.Leadership, toldToStop: f.Term == p.commandTerm || f.Ending.Deleted() && (f.Draining || p.stepsDown),
 		awaitsPorts: f.Active() && !p.PortsFree(f.Term),
-		appCloses:   !f.Active() && f.Finishing && f.Term != "" && f.HasCommand,
+		appCloses:   !f.Active() && f.Ending.Planned && f.Term != "" && f.HasCommand,
 	}
 	s.standby = !f.Active() && !f.HasCommand && s.term() == ""
 	return s
@@ -153,7 +152,7 @@ type state struct {
 
 // term returns the term that has a permit, or an empty string.
 func (s state) term() string {
-	if s.Active() && !s.awaitsPorts || s.Finishing && s.toldToStop {
+	if s.Active() && !s.awaitsPorts || s.Ending.Planned && s.toldToStop {
 		return s.Term
 	}
 	return ""
@@ -162,7 +161,7 @@ func (s state) term() string {
 // endHold ends a hold whose time has passed. An app may outlive its signal, as a JVM outlives
 // SIGQUIT, so a hold lasts for the rest of the term only if the Pod is about to end.
 func (p *Permits) endHold(now time.Duration, s state) {
-	if now >= p.heldUntil && !s.Retired {
+	if now >= p.heldUntil && !s.Ending.Deleted() {
 		p.heldTerm = ""
 	}
 }
@@ -173,7 +172,7 @@ func (p *Permits) stage(s state) protocol.Stage {
 		return protocol.Serving // as in a zero permit
 	case !s.Active():
 		return protocol.Finishing
-	case s.Term == p.heldTerm && s.Retired:
+	case s.Term == p.heldTerm && s.Ending.Deleted():
 		return protocol.Exiting
 	case s.Term == p.heldTerm:
 		return protocol.Signalled
@@ -225,7 +224,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	}
 	finishing := permit.Stage == protocol.Finishing
 	if finishing {
-		permit.Deadline, permit.FinishBy = now+s.HeldFor+p.stopBudget, now+s.FinishFor
+		permit.Deadline, permit.FinishBy = now+s.HeldFor+p.stopBudget, now+s.Ending.FinishFor
 	}
 	if silent {
 		permit.Deadline = min(permit.Deadline, last.Deadline)

@@ -16,7 +16,10 @@ const s = time.Second
 var (
 	active    = state{Leadership: election.Leadership{Role: election.Active, Term: "term", ValidFor: 7 * s}}
 	finishing = state{
-		Leadership: election.Leadership{Term: "term", Finishing: true, FinishFor: 60 * s, HeldFor: 7 * s}, toldToStop: true,
+		Leadership: election.Leadership{
+			Term: "term", Ending: election.Ending{Planned: true, FinishFor: 60 * s}, HeldFor: 7 * s,
+		},
+		toldToStop: true,
 	}
 )
 
@@ -112,7 +115,7 @@ func TestOnlyAHolderToleratesALongSilence(t *testing.T) {
 
 func TestAHoldOutlastsTheStopBudgetOnlyInAPodThatEnds(t *testing.T) {
 	retired, nextTerm := active, active
-	retired.Retired, nextTerm.Term = true, "next"
+	retired.Ending.Deletion, nextTerm.Term = election.DeletionCertain, "next"
 	for name, steps := range map[string][]struct {
 		at   time.Duration
 		l    state
@@ -164,8 +167,11 @@ func TestARestartedSidecarWaitsForTheConnectionsOfItsFormerTerm(t *testing.T) {
 
 func TestTheForwarderGetsANewGracePeriodAtOnce(t *testing.T) {
 	p := NewPermits(Settings{TTL: 10 * s, RenewInterval: 2 * s})
-	p.Update(s, Facts{Grace: 30 * s})
-	if u := p.Update(s, Facts{Grace: 600 * s}); !u.Due || u.Order.Grace != 600*s {
+	var f Facts
+	f.Ending.Grace = 30 * s
+	p.Update(s, f)
+	f.Ending.Grace = 600 * s
+	if u := p.Update(s, f); !u.Due || u.Order.Grace != 600*s {
 		t.Errorf("got %+v, want an order with the grace period of the deletion", u)
 	}
 }

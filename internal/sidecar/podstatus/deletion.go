@@ -10,8 +10,9 @@ import (
 const (
 	// jobFinalizer stays on the Pod of a Job until the Job has counted it as failed or succeeded.
 	jobFinalizer = "batch.kubernetes.io/job-tracking"
-	// countLimit bounds AwaitCount, because a Job with a podFailurePolicy counts no running Pod.
-	countLimit = 10 * time.Second
+	// deletionLimit bounds the questions about a deletion: the API server may be away, and a Job with a
+	// podFailurePolicy counts no running Pod.
+	deletionLimit = 10 * time.Second
 	// countInterval is the wait between two questions. The Job controller needs about a second.
 	countInterval = 500 * time.Millisecond
 )
@@ -23,43 +24,55 @@ type deletion struct {
 	Finalizers   []string   `json:"finalizers"`
 }
 
-// deletion asks the API server. The sidecar may not read Pods, so it sends a patch that changes
-// nothing.
-func (p *Publisher) deletion(ctx context.Context) (deletion, error) {
-	ctx, cancel := context.WithTimeout(ctx, slowPatchTimeout)
-	defer cancel()
-	var answer podMetadata
-	err := p.cfg.API.Do(ctx, p.request(slowPatchTimeout, map[string]any{}, nil), &answer)
-	return answer.Metadata.deletion, err
+// readDeletion asks the API server until it answers, or ctx ends. Evictions come when API servers are
+// busy, so it repeats a failed request as the publisher does. A Pod that is gone has no deletion. The
+// sidecar may not read Pods, so it sends a patch that changes nothing.
+func (p *Publisher) readDeletion(ctx context.Context) (deletion, error) {
+	for retries := (pace{}); ; {
+		var answer podMetadata
+		request, cancel := context.WithTimeout(ctx, slowPatchTimeout)
+		err := p.cfg.API.Do(request, p.request(slowPatchTimeout, map[string]any{}, nil), &answer)
+		cancel()
+		if err == nil || isGone(err) {
+			return answer.Metadata.deletion, nil
+		}
+		retries.failed(state{}, err)
+		select {
+		case <-ctx.Done():
+			return deletion{}, err
+		case <-time.After(time.Until(retries.notBefore)):
+		}
+	}
 }
 
-// DeletionGrace returns the grace period with which the Pod was deleted, or 0 if it has none. That
-// period can differ from the Pod's own, as with kubectl delete --grace-period.
-func (p *Publisher) DeletionGrace(ctx context.Context) (time.Duration, error) {
-	d, err := p.deletion(ctx)
+// Deletion reports whether the Pod is being deleted, and with which grace period. That period can
+// differ from the Pod's own, as with kubectl delete --grace-period.
+func (p *Publisher) Deletion(ctx context.Context) (deleted bool, grace time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, deletionLimit)
+	defer cancel()
+	d, err := p.readDeletion(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("read the grace period of Pod %s: %w", p.cfg.Pod.Name, err)
+		return false, 0, fmt.Errorf("read the grace period of Pod %s: %w", p.cfg.Pod.Name, err)
 	}
-	return time.Duration(d.GraceSeconds) * time.Second, nil
+	return d.At != nil, time.Duration(d.GraceSeconds) * time.Second, nil
 }
 
 // AwaitCount waits while the Pod is deleted, and its Job has not counted it. A Job counts a deleted
 // Pod as failed, and replaces it, only if it sees that Pod before its successful end.
 func (p *Publisher) AwaitCount(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, countLimit)
+	ctx, cancel := context.WithTimeout(ctx, deletionLimit)
 	defer cancel()
 	for {
-		switch d, err := p.deletion(ctx); {
-		case isGone(err):
-			return nil
-		case err != nil:
+		d, err := p.readDeletion(ctx)
+		if err != nil {
 			return fmt.Errorf("wait until the Job has counted Pod %s: %w", p.cfg.Pod.Name, err)
-		case d.At == nil, !slices.Contains(d.Finalizers, jobFinalizer):
+		}
+		if d.At == nil || !slices.Contains(d.Finalizers, jobFinalizer) {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the Job has not counted the deleted Pod %s within %v", p.cfg.Pod.Name, countLimit)
+			return fmt.Errorf("the Job has not counted the deleted Pod %s within %v", p.cfg.Pod.Name, deletionLimit)
 		case <-time.After(countInterval):
 		}
 	}

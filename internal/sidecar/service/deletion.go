@@ -17,11 +17,10 @@ func (s *sidecar) followDeletion(ctx context.Context) {
 	for known := false; ; {
 		changed := s.candidate.Changed()
 		l := s.candidate.Leadership()
-		deleted := l.Retired || l.Draining
-		if deleted && !known && (l.Term != "" || s.opt.Forward) {
-			s.readGrace(ctx)
+		if l.Ending.Deleted() && !known && (l.Term != "" || s.opt.Forward) {
+			s.readDeletion(ctx)
 		}
-		known = deleted
+		known = l.Ending.Deleted()
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -30,12 +29,13 @@ func (s *sidecar) followDeletion(ctx context.Context) {
 	}
 }
 
-func (s *sidecar) readGrace(ctx context.Context) {
-	switch grace, err := s.kubernetes.publisher.DeletionGrace(ctx); {
+func (s *sidecar) readDeletion(ctx context.Context) {
+	deleted, grace, err := s.kubernetes.publisher.Deletion(ctx)
+	switch {
 	case err != nil:
 		s.log.V(1).Info("the sidecar counts with --grace-period", "reason", err.Error())
-	case grace > 0:
-		s.candidate.SetGracePeriod(grace)
+	case deleted:
+		s.candidate.ConfirmDeletion(grace)
 	}
 }
 

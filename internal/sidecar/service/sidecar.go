@@ -111,7 +111,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		Lock: s.opt.Lease.Lock, Priority: s.opt.Priority,
 		// podlease exec reports when its command has ended, even if only this container restarts.
 		NativeSidecar: s.opt.NativeSidecar && !s.opt.RequireCommand, DrainTimeout: s.opt.DrainTimeout,
-		GracePeriod: s.opt.GracePeriod, PreStop: s.opt.PreStop,
+		GracePeriod: s.opt.GracePeriod, PreStop: s.opt.PreStop, DeletionHook: s.opt.Injected,
 		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.metrics.ObserveDemotion,
 		Commands: s.command, Log: s.log, WaitForEligible: s.opt.OnIneligible == annotations.OnIneligibleWait,
 		Restart: newRestart(s.opt, s.log),
@@ -221,7 +221,7 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	verbs := statusapi.NewControlHandler(s.candidate, s.candidate, s.command)
 	pod := statusapi.Pod{
 		StopBudget: s.opt.Lease.StopBudget, Forwards: s.forwarder != nil,
-		GracePeriod: s.candidate.GracePeriod, Deleting: verbs.Deleting,
+		Control: s.control.Addr().String(), Ending: s.candidate.Ending,
 	}
 	control := statusapi.WithPod(readOnly.NoteQuestions(verbs), pod)
 	status := statusapi.WithPod(readOnly.NoteQuestions(statusapi.WithElector(readOnly, s.candidate, s.name())), pod)

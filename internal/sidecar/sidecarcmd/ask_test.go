@@ -32,6 +32,7 @@ func (c *fakeCandidate) Pause() error                    { return c.record("paus
 func (c *fakeCandidate) Resume() error                   { return c.record("resume") }
 func (c *fakeCandidate) Stopped() error                  { return c.record("stopped") }
 func (c *fakeCandidate) Retire() error                   { return c.record("retire") }
+func (c *fakeCandidate) SetDeleted(bool)                 {}
 func (c *fakeCandidate) CommandEnded(bool, bool) error   { return c.record("ended") }
 func (c *fakeCandidate) RecordRun(context.Context) error { return c.record("succeeded") }
 func (c *fakeCandidate) Changed() <-chan struct{}        { return nil }

@@ -139,12 +139,12 @@ func (d *Driver) Step(ctx context.Context) {
 	d.readPod()
 	now, l := time.Since(d.start), d.cfg.Candidate.Leadership()
 	f := facts{
-		pod: d.pod, holder: l.Holder, otherHolder: l.Holder != "" && l.Holder != l.Identity, retired: l.Retired,
+		pod: d.pod, holder: l.Holder, otherHolder: l.Holder != "" && l.Holder != l.Identity,
 		contends: l.State == election.StateHeldByOther || l.State == election.StateContending, others: d.offers.others(now),
-		leaves: l.Retired || l.Draining || l.State == election.StateShuttingDown, relief: d.reliefs.offered(now),
+		leaves: l.Ending.Deleted() || l.State == election.StateShuttingDown, relief: d.reliefs.offered(now),
 	}
 	if l.Active() {
-		f.term, f.others = l.Term, max(f.others, d.fallbacks.others(now))
+		f.term, f.retired, f.others = l.Term, l.Ending.Deleted(), max(f.others, d.fallbacks.others(now))
 	}
 	why := d.observeApp(ctx, &f)
 	s := d.machine.decide(now, f)

@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
@@ -51,13 +50,7 @@ type Control struct {
 
 	// reports keeps a permit from being granted while the candidate learns that no command runs.
 	reports sync.Mutex
-
-	mu       sync.Mutex // orders the changes of deleting with their verbs
-	deleting atomic.Bool
 }
-
-// Deleting reports whether the hook has announced the deletion of the Pod.
-func (c *Control) Deleting() bool { return c.deleting.Load() }
 
 // NewControlHandler returns the handler of a candidate's control endpoints. It authenticates no
 // client, so serve it on a loopback address only (see ListenLoopback). It refuses requests from
@@ -65,10 +58,10 @@ func (c *Control) Deleting() bool { return c.deleting.Load() }
 func NewControlHandler(source Source, verbs Verbs, commands Commands) *Control {
 	c := &Control{leadership: source.Leadership, origin: http.NewCrossOriginProtection()}
 	c.routes = map[string]http.HandlerFunc{
-		"/v1/drain":  c.withOwner(verbs.Drain, true),
+		"/v1/drain":  c.withHook(verbs, verbs.Drain, true),
 		"/v1/pause":  c.withoutQuery(verbs.Pause),
-		"/v1/resume": c.withOwner(verbs.Resume, false),
-		"/v1/retire": c.withOwner(verbs.Retire, true),
+		"/v1/resume": c.withHook(verbs, verbs.Resume, false),
+		"/v1/retire": c.withHook(verbs, verbs.Retire, true),
 		"/v1/stopped": func(w http.ResponseWriter, r *http.Request) {
 			c.withoutQuery(func() error { return c.stopped(r, verbs, commands) })(w, r)
 		},
@@ -116,19 +109,13 @@ func (c *Control) withoutQuery(verb func() error) http.HandlerFunc {
 	}
 }
 
-// withOwner handles a verb that announces the Pod's deletion, or one that revokes it. Only the
-// hook's container may revoke what the hook has announced.
-func (c *Control) withOwner(verb func() error, announces bool) http.HandlerFunc {
+// withHook handles a verb that announces the Pod's deletion, or one that takes it back. It tells the
+// candidate if the request is from the Pod's own hook.
+func (c *Control) withHook(verbs Verbs, verb func() error, deleted bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c.withoutQuery(func() error {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			switch {
-			case r.Header.Get(sidecarclient.HookHeader) == "true":
-				c.deleting.Store(announces)
-			case c.Deleting() && !announces:
-				return &election.RefusedError{Reason: "cannot resume: the Pod is being deleted: " +
-					"if it is not, run podlease-sidecar resume in the sidecar's container"}
+			if r.Header.Get(sidecarclient.HookHeader) == "true" {
+				verbs.SetDeleted(deleted)
 			}
 			return verb()
 		})(w, r)

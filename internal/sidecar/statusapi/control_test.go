@@ -43,6 +43,8 @@ func (v *verbs) Pause() error                   { return v.do("pause") }
 func (v *verbs) Resume() error                  { return v.do("resume") }
 func (v *verbs) Stopped() error                 { return v.do("stopped") }
 
+func (v *verbs) SetDeleted(deleted bool) { v.calls = append(v.calls, fmt.Sprint("deleted ", deleted)) }
+
 func (v *verbs) CommandEnded(failed, othersRun bool) error {
 	return v.do(fmt.Sprint("ended ", failed, othersRun))
 }
@@ -112,6 +114,19 @@ func TestVerbs(t *testing.T) {
 		}
 		if doc := decode[document](t, w.Body.Bytes()); doc.Reason != want || doc.Active {
 			t.Errorf("%s: the reply has the state from before the request: %s", target, w.Body)
+		}
+	}
+}
+
+func TestTheCandidateLearnsThatAVerbIsFromTheHook(t *testing.T) {
+	for path, want := range map[string]string{
+		"/v1/drain": "[deleted true drain]", "/v1/retire": "[deleted true retire]", "/v1/resume": "[deleted false resume]",
+		"/v1/pause": "[pause]",
+	} {
+		h, v := newControl()
+		request(h, http.MethodPost, path, header(sidecarclient.HookHeader, "true"))
+		if got := fmt.Sprint(v.calls); got != want {
+			t.Errorf("%s: calls %s, want %s", path, got, want)
 		}
 	}
 }

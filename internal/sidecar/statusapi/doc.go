@@ -36,6 +36,8 @@ type Verbs interface { //nolint:interfacebloat // one method for each endpoint
 	StepDown(pause time.Duration) error
 	Pause() error
 	Resume() error
+	// SetDeleted comes before each Drain, Retire and Resume of the Pod's own hook.
+	SetDeleted(deleted bool)
 	Stopped() error
 	CommandEnded(failed, othersRun bool) error
 	RecordRun(ctx context.Context) error

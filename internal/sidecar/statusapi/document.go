@@ -12,24 +12,26 @@ import (
 
 // Pod has what podlease exec must know about its sidecar besides the leadership.
 type Pod struct {
-	StopBudget  time.Duration
-	Forwards    bool
-	GracePeriod func() time.Duration
-	Deleting    func() bool
+	StopBudget time.Duration
+	Forwards   bool
+	Control    string // the address of the control endpoints
+	// Ending fills the headers from which older programs read what the document has too.
+	Ending func() election.Ending
 }
 
 // WithPod adds these facts to every reply of a handler.
 func WithPod(handler http.Handler, pod Pod) http.Handler {
 	budget := pod.StopBudget.String()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := w.Header()
+		h, ending := w.Header(), pod.Ending()
 		h.Set(sidecarclient.PermitsHeader, "true")
+		h.Set(sidecarclient.ControlHeader, pod.Control)
 		h.Set(sidecarclient.StopBudgetHeader, budget)
-		h.Set(sidecarclient.GracePeriodHeader, pod.GracePeriod().String())
+		h.Set(sidecarclient.GracePeriodHeader, ending.Grace.String())
 		if pod.Forwards {
 			h.Set(sidecarclient.ForwardHeader, "true")
 		}
-		if pod.Deleting() {
+		if ending.Deletion == election.DeletionCertain {
 			h.Set(sidecarclient.DeletedHeader, "true")
 		}
 		handler.ServeHTTP(w, r)
@@ -43,7 +45,8 @@ func NewDocument(l election.Leadership) sidecarclient.Document {
 		Lock: l.Lock, Identity: l.Identity, RunID: l.RunID, Role: string(election.Standby), Holder: l.Holder, Term: l.Term,
 		Since: sidecarclient.Time{Time: l.Since}, AsOf: sidecarclient.Time{Time: l.AsOf},
 		Draining: l.Draining, State: string(l.State), Reason: l.Reason, Quorum: sidecarclient.Quorum(l.Quorum),
-		Retired: l.Retired, FinishForMs: l.FinishFor.Milliseconds(), HeldForMs: l.HeldFor.Milliseconds(),
+		Retired: l.Retired, HeldForMs: l.HeldFor.Milliseconds(), FinishForMs: l.Ending.FinishFor.Milliseconds(),
+		GracePeriodMs: l.Ending.Grace.Milliseconds(), Deletion: sidecarclient.Deletions()[l.Ending.Deletion],
 	}
 	if l.Active() {
 		d.Role, d.Active = string(election.Active), true

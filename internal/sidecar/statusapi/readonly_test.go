@@ -219,14 +219,18 @@ func TestReadinessDescribesEachNode(t *testing.T) {
 	}
 }
 
-func TestEveryAnswerHasTheStopBudget(t *testing.T) {
-	h := statusapi.WithPod(statusapi.NewHandler(newFakeCandidate(standbyLeadership("paused")), nil), statusapi.Pod{
-		StopBudget:  2500 * time.Millisecond,
-		GracePeriod: func() time.Duration { return 0 }, Deleting: func() bool { return false },
+func TestEveryAnswerHasTheHeadersOfThePod(t *testing.T) {
+	h := statusapi.WithPod(statusapi.NewHandler(newFakeCandidate(standbyLeadership("draining")), nil), statusapi.Pod{
+		StopBudget: 2500 * time.Millisecond, Control: "127.0.0.1:9",
+		Ending: func() election.Ending { return election.Ending{Grace: time.Minute, Deletion: election.DeletionCertain} },
 	})
 	for _, path := range []string{"/v1/leadership", "/leader", "/nothing"} {
-		if got := request(h, http.MethodGet, path).Header().Get("Podlease-Stop-Budget"); got != "2.5s" {
-			t.Errorf("%s: stop budget %q, want 2.5s", path, got)
+		for name, want := range map[string]string{
+			"Stop-Budget": "2.5s", "Grace-Period": "1m0s", "Deleted": "true", "Control": "127.0.0.1:9",
+		} {
+			if got := request(h, http.MethodGet, path).Header().Get("Podlease-" + name); got != want {
+				t.Errorf("%s: header Podlease-%s is %q, want %q", path, name, got, want)
+			}
 		}
 	}
 }

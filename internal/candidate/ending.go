@@ -1,0 +1,137 @@
+package candidate
+
+import "time"
+
+// Ending says how a term ends. The sidecar, podlease exec and the forwarder follow only this value.
+// This file derives it from the hooks' orders and from the flags.
+type Ending struct {
+	// Planned says that the term has ended although nothing has failed, and that a command or a
+	// forwarder still finishes its work. The candidate releases the lease only after that work.
+	Planned bool
+	// FinishFor is how much longer that work may take, provided that the lease lasts. It is 0 unless
+	// Planned.
+	FinishFor time.Duration
+	// Grace is the whole grace period: the configured one, or that of the Pod's deletion.
+	Grace time.Duration
+	// Deletion says how sure the candidate is that its Pod is being deleted.
+	Deletion Deletion
+}
+
+// Deleted reports whether the Pod may be being deleted. Each wait that keeps two Pods from acting at
+// once counts with that.
+func (e Ending) Deleted() bool { return e.Deletion > NotDeleted }
+
+// Deletion says how sure a candidate is that its Pod is being deleted. A higher value is surer.
+type Deletion uint8
+
+// The values of Deletion. A drain is meant for a preStop hook, but any client in the Pod can order it.
+const (
+	NotDeleted       Deletion = iota
+	DeletionPossible          // a drain, although the Pod's own hook has not run
+	DeletionLikely            // a drain in a Pod without such a hook
+	DeletionCertain           // a retirement, or a drain that the Pod's own hook or the API server confirms
+)
+
+// deletion is what the candidate has learned since the last Resume.
+type deletion struct {
+	byHook     bool          // the Pod's own hook has announced it
+	byAPI      bool          // the API server has confirmed it
+	at         time.Duration // when the candidate retired or began to drain
+	lastHookAt time.Duration // the last such order: a forced deletion may follow an ordinary one
+}
+
+// Ending returns how the term ends, as of the last step.
+func (m *Machine) Ending() Ending {
+	e := Ending{Planned: m.finishes(Command) || m.finishes(Forwarder), Grace: m.settings.Grace}
+	if e.Planned {
+		e.FinishFor = m.term.finishBy - m.now
+	}
+	switch o := &m.orders; {
+	case !o.retired && !o.draining:
+	case o.retired, m.deletion.byHook, m.deletion.byAPI:
+		e.Deletion = DeletionCertain
+	case m.settings.DeletionHook:
+		e.Deletion = DeletionPossible
+	default:
+		e.Deletion = DeletionLikely
+	}
+	return e
+}
+
+// noteHook remembers when a preStop hook has run. Call it before the order is stored.
+func (m *Machine) noteHook() {
+	m.deletion.lastHookAt = m.now
+	if !m.Ending().Deleted() {
+		m.deletion.at = m.now
+	}
+}
+
+// confirmDeletion records the API server's reply, unless a resume has overtaken it.
+func (m *Machine) confirmDeletion(grace time.Duration) {
+	m.deletion.byAPI = m.Ending().Deleted()
+	if grace > 0 {
+		m.setGrace(grace)
+	}
+}
+
+// planEnd begins the grace period.
+func (m *Machine) planEnd() { m.term.finishBy = m.now + m.settings.Grace }
+
+// setGrace also lengthens a grace period that has begun. The kubelet enforces a shorter one.
+func (m *Machine) setGrace(grace time.Duration) {
+	if m.now < m.term.finishBy {
+		m.term.finishBy += max(grace-m.settings.Grace, 0)
+	}
+	m.settings.Grace = grace
+}
+
+// finishes reports whether an actor has the grace period. The release waits for it meanwhile.
+func (m *Machine) finishes(a Actor) bool {
+	return m.acts[a] && m.Holding() && m.now < m.term.finishBy && (a != Command || !m.term.reportedStopped)
+}
+
+// stepsDownOnDelete reports whether the Pod is being deleted with on-delete: step-down. The hook of
+// such a Pod retires, and its sidecar has no --grace-period: the app gets only the stop budget.
+func (m *Machine) stepsDownOnDelete() bool { return m.orders.retired && m.settings.Grace == 0 }
+
+// awaitsContainers reports whether only the end of the Pod's containers can stop the app, because
+// Kubernetes restarts no container of a deleted Pod.
+func (m *Machine) awaitsContainers() bool {
+	return m.settings.Restarts && m.Ending().Deleted() && !m.stepsDownOnDelete()
+}
+
+// The kubelet signals a native sidecar when the app has ended, or else at the end of the grace
+// period. It counts that period in whole seconds from the sidecar's preStop hook.
+const (
+	// lastMoment is the least time that the kubelet gives an app between its signal and SIGKILL.
+	lastMoment = 2 * time.Second
+	// forcedGrace is the grace period of a forced deletion and of a hard eviction.
+	forcedGrace = time.Second
+	// hookDelay is how much later than the kubelet the candidate may start to count.
+	hookDelay = 250 * time.Millisecond
+	// killDelay is how late the runtime of a busy machine may send SIGKILL. After a forced deletion,
+	// the sidecar itself has only a second more than the app.
+	killDelay = 750 * time.Millisecond
+)
+
+// appKilledBy returns when the kubelet has ended the app at the latest, if it signals a native
+// sidecar now (rule 13).
+func (m *Machine) appKilledBy() time.Duration {
+	e, d := m.Ending(), &m.deletion
+	sinceHook := m.now - d.lastHookAt + hookDelay
+	forced := sinceHook >= forcedGrace && sinceHook < 2*forcedGrace
+	graceOver := m.now-d.at+hookDelay >= max(e.Grace-time.Second, forcedGrace) // a slow hook takes a second off
+	switch {
+	// Clients wait. The Pod does not have to end before the next one serves, and the forwarder's hook
+	// makes each deletion look like a forced one.
+	case m.settings.Forwards && m.orders.retired && m.phase == Stopping && !m.awaitsContainers():
+		return 0
+	case !e.Deleted() && e.Grace > 0: // the hook has failed, or had no time
+		return m.now + lastMoment
+	case !e.Deleted(), !forced && !graceOver:
+		return 0
+	case !m.settings.PreStop: // the app has got its signal together with the hook
+		return d.lastHookAt + lastMoment + killDelay
+	}
+	return m.now + lastMoment
+}
