@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"cmp"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -56,8 +57,10 @@ var _ = Describe("The forwarder", func() {
 			Template: corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec},
 		}}
 		Expect(c.AppsV1().Deployments(ns).Create(ctx, d, metav1.CreateOptions{})).Error().NotTo(HaveOccurred())
-		before, after, hinted := strings.Cut(w.String(), `the forwarder has its own ports for "http": `+
-			"if a NetworkPolicy or a mesh's policy applies, allow clients at 9080, and the Deployment's own Pods at 29442; "+
+		ports := map[string]string{"8080": "8080", "": "8080 and 9080"} // by targetPort
+		before, after, hinted := strings.Cut(w.String(), `the name "http" now means the forwarder's port 9080: `+
+			"if a NetworkPolicy or a mesh's policy applies, allow clients at "+cmp.Or(ports[target], "9080")+
+			", and the Deployment's own Pods at 29442; "+
 			"in Istio, list 29442 in a headless Service, or the hop between Pods is clear text\n")
 		Expect(hinted).To(BeTrue(), w.String())
 		Expect(before + after).To(want)

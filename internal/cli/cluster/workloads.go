@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,6 +31,15 @@ type Workload struct {
 	ScaledToZero bool
 	// Failure is why Kubernetes cannot create a Pod. Only a Deployment reports it.
 	Failure string
+	// WantedPods is the least number of Pods that the workload should have now.
+	WantedPods int
+
+	jobs []string // the IDs of a CronJob's active Jobs
+}
+
+// Owns reports whether a Pod belongs to the workload.
+func (w Workload) Owns(c Candidate) bool {
+	return c.Workload == w.ID() || slices.Contains(w.jobs, c.Workload)
 }
 
 // ID returns the workload's namespace and name.
@@ -52,17 +63,29 @@ func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []Work
 	return found, err
 }
 
-// newWorkload omits Jobs that have no running Pod, and those that users edit through their owner.
+// newWorkload omits Jobs that have ended or are suspended, and those that users edit through their owner.
 func newWorkload(object runtime.Object) (w Workload, ok bool) {
 	w.Workload, ok = review.AsWorkload(object)
 	w.Own, _ = object.(metav1.Object)
 	switch o := object.(type) {
 	case *batchv1.Job:
-		ok = o.Status.Active > 0 && metav1.GetControllerOf(o) == nil
+		rests := slices.ContainsFunc(o.Status.Conditions, func(c batchv1.JobCondition) bool {
+			return c.Status == corev1.ConditionTrue // each type of condition means that the Job starts no Pod
+		})
+		ok, w.WantedPods = !rests && metav1.GetControllerOf(o) == nil, 1
+	case *batchv1.CronJob:
+		for _, job := range o.Status.Active {
+			w.jobs = append(w.jobs, o.Namespace+"/"+job.Name)
+		}
+		w.WantedPods = len(w.jobs)
+	case *appsv1.DaemonSet:
+		w.WantedPods = int(o.Status.DesiredNumberScheduled)
 	case *appsv1.StatefulSet:
-		w.ScaledToZero = o.Spec.Replicas != nil && *o.Spec.Replicas == 0
+		w.WantedPods = int(*cmp.Or(o.Spec.Replicas, new(int32(1))))
+		w.ScaledToZero = w.WantedPods == 0
 	case *appsv1.Deployment:
-		w.ScaledToZero = o.Spec.Replicas != nil && *o.Spec.Replicas == 0
+		w.WantedPods = int(*cmp.Or(o.Spec.Replicas, new(int32(1))))
+		w.ScaledToZero = w.WantedPods == 0
 		for _, c := range o.Status.Conditions {
 			if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
 				w.Failure = c.Message

@@ -18,51 +18,6 @@ import (
 	"github.com/podlease/podlease/internal/pod/placement"
 )
 
-// runbook has one section for each problem. The problem's name is the anchor.
-const runbook = "https://github.com/podlease/podlease/blob/main/docs/runbook.md#"
-
-// Names of the problems. Each is the anchor of a section in docs/runbook.md.
-const (
-	certificateExpires      = "certificate-expires"
-	duplicateActiveLabel    = "duplicate-active-label"
-	leaseNotObeyed          = "lease-not-obeyed"
-	lockStillPaused         = "lock-still-paused"
-	noActivePod             = "no-active-pod"
-	nodeListsDiffer         = "node-lists-differ"
-	notChecked              = "not-checked"
-	peerPortClosed          = "peer-port-closed"
-	redisNodeDown           = "redis-node-down"
-	redisPodStranded        = "redis-pod-stranded"
-	redisPodsShareNode      = "redis-pods-share-node"
-	redisQuorumLost         = "redis-quorum-lost"
-	rightsMissing           = "rights-missing"
-	rolloutHangs            = "rollout-hangs"
-	secretMissing           = "secret-missing"
-	serviceHasNoEndpoint    = "service-has-no-endpoint"
-	serviceSelectsNoPod     = "service-selects-no-pod"
-	sidecarDoesNotAnswer    = "sidecar-does-not-answer"
-	sidecarDoesNotRun       = "sidecar-does-not-run"
-	sidecarMissing          = "sidecar-missing"
-	standbysShareMachine    = "standbys-share-machine"
-	versionsDiffer          = "versions-differ"
-	webhookCallFailed       = "webhook-call-failed"
-	webhookMissing          = "webhook-missing"
-	webhookWithoutEndpoints = "webhook-without-endpoints"
-	workloadWarning         = "workload-warning"
-	wrongRoleLabel          = "wrong-role-label"
-)
-
-// Problems returns the names of all problems.
-func Problems() []string {
-	return []string{
-		certificateExpires, duplicateActiveLabel, noActivePod, nodeListsDiffer, notChecked, redisNodeDown,
-		redisPodsShareNode, redisQuorumLost, rightsMissing, rolloutHangs, secretMissing, serviceSelectsNoPod,
-		sidecarDoesNotAnswer, sidecarDoesNotRun, sidecarMissing, versionsDiffer, webhookCallFailed,
-		webhookMissing, webhookWithoutEndpoints, wrongRoleLabel, serviceHasNoEndpoint, workloadWarning, lockStillPaused,
-		peerPortClosed, leaseNotObeyed, standbysShareMachine, redisPodStranded,
-	}
-}
-
 // examination has the facts that several checks need.
 type examination struct {
 	*cluster.Cluster
@@ -74,7 +29,8 @@ type examination struct {
 	components []*corev1.Pod // the Pods of the controller and of Redis that the chart deploys
 	services   []*corev1.Service
 	workloads  []cluster.Workload
-	roleLabels []string // the default key, and then the other keys that sidecars use
+	roleLabels []string        // the default key, and then the other keys that sidecars use
+	installed  installedConfig // empty if the user may not read it
 
 	diagnosis survey.Diagnosis
 }
@@ -95,6 +51,7 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 	e.check(ctx, "components", e.findComponents)
 	e.check(ctx, "services", e.findServices)
 	e.check(ctx, "workloads", e.findWorkloads)
+	e.check(ctx, "installed node lists", e.findInstalled)
 	e.check(ctx, "sidecars", e.sidecars)
 	e.check(ctx, "secrets", e.secrets)
 	e.check(ctx, "redis", e.redisNodes)
@@ -106,7 +63,6 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 	e.check(ctx, "peer ports", e.peerPorts)
 	e.check(ctx, "injection", e.injection)
 	e.check(ctx, "workloads", e.findings)
-	e.check(ctx, "autoscalers", e.autoscalers)
 	e.check(ctx, "webhook", e.webhook)
 	e.check(ctx, "certificate", e.certificate)
 	e.check(ctx, "rights", e.rights)
@@ -130,17 +86,17 @@ func (e *examination) findCandidates(ctx context.Context) (err error) {
 	return err
 }
 
-func (e *examination) findComponents(ctx context.Context) (fit string, err error) {
+func (e *examination) findComponents(ctx context.Context) (success string, err error) {
 	e.components, err = e.Pods(ctx, "", placement.Selector)
 	return "", err
 }
 
-func (e *examination) findServices(ctx context.Context) (fit string, err error) {
+func (e *examination) findServices(ctx context.Context) (success string, err error) {
 	e.services, err = e.Services(ctx, e.namespace)
 	return "", err
 }
 
-func (e *examination) findWorkloads(ctx context.Context) (fit string, err error) {
+func (e *examination) findWorkloads(ctx context.Context) (success string, err error) {
 	e.workloads, err = e.Workloads(ctx, e.namespace)
 	return "", err
 }
@@ -154,28 +110,28 @@ func (e *examination) findRoleLabels() {
 	}
 }
 
-// check runs a check. If the check reports no problem, it adds the text fit as a finding.
-func (e *examination) check(ctx context.Context, name string, run func(context.Context) (fit string, err error)) {
+// check runs a check. If the check reports no problem, it adds the text of its success.
+func (e *examination) check(ctx context.Context, name string, run func(context.Context) (success string, err error)) {
 	before := len(e.diagnosis.Set)
-	fit, err := run(ctx)
+	success, err := run(ctx)
 	switch {
 	case err != nil:
 		e.skip(name, err)
-	case fit != "" && len(e.diagnosis.Set) == before:
-		e.diagnosis.Add(survey.Check{Name: name, Verdict: survey.Fit, Found: fit})
+	case success != "" && len(e.diagnosis.Set) == before:
+		e.diagnosis.Add(survey.Check{Name: name, Verdict: survey.Fit, Found: success})
 	}
 }
 
 // skip reports that a check could not run.
 func (e *examination) skip(name string, err error) {
 	reason := strings.ReplaceAll(err.Error(), "\n", "; ")
-	e.diagnosis.Add(survey.Check{Name: name, Verdict: survey.NotChecked, Found: reason, Docs: runbook + notChecked})
+	e.diagnosis.Add(survey.Check{Name: name, Verdict: survey.NotChecked, Found: reason, Docs: notChecked.docs()})
 }
 
 // report adds a problem. format and args describe it.
-func (e *examination) report(problem string, verdict survey.Verdict, advice, format string, args ...any) {
+func (e *examination) report(p problem, verdict survey.Verdict, advice, format string, args ...any) {
 	e.diagnosis.Add(survey.Check{
-		Name: problem, Verdict: verdict, Found: fmt.Sprintf(format, args...), Advice: advice, Docs: runbook + problem,
+		Name: string(p), Verdict: verdict, Found: fmt.Sprintf(format, args...), Advice: advice, Docs: p.docs(),
 	})
 }
 

@@ -2,51 +2,20 @@ package installation
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
-
-	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/cli/survey"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// installedLists compares running Pods with the lists that new Pods get. These are in the ConfigMap
-// that the chart mounts in the controller.
-func (e *examination) installedLists(ctx context.Context) (fit string, err error) {
-	for _, pod := range e.controllers() {
-		for _, v := range pod.Spec.Volumes {
-			if v.Name != "config" || v.ConfigMap == nil {
-				continue
-			}
-			found, err := e.Object(ctx, corev1.SchemeGroupVersion.WithResource("configmaps"), pod.Namespace, v.ConfigMap.Name)
-			if m, ok := found.(*corev1.ConfigMap); ok {
-				err = e.compareWithInstalled(m.Data["config.yaml"])
-			}
-			return "", err
-		}
-	}
-	return "", nil
-}
-
-func (e *examination) compareWithInstalled(config string) error {
-	var file struct {
-		Quorums map[string]struct {
-			Nodes     []string `json:"nodes"`
-			SameAs    []string `json:"sameAs"`
-			KeyPrefix string   `json:"keyPrefix"`
-		} `json:"quorums"`
-	}
-	if err := yaml.Unmarshal([]byte(config), &file); err != nil {
-		return fmt.Errorf("read the configuration of the controller: %w", err)
-	}
-	for _, name := range slices.Sorted(maps.Keys(file.Quorums)) {
-		q := file.Quorums[name]
+// installedLists compares running Pods with the lists that new Pods get.
+func (e *examination) installedLists(context.Context) (success string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(e.installed.Quorums)) {
+		q := e.installed.Quorums[name]
 		installed := nodelist.List{
 			Nodes: strings.Join(q.Nodes, ","), SameAs: strings.Join(q.SameAs, ","), KeyPrefix: q.KeyPrefix,
 		}
@@ -56,7 +25,7 @@ func (e *examination) compareWithInstalled(config string) error {
 				name, installed, some(pods))
 		}
 	}
-	return nil
+	return "", nil
 }
 
 func (e *examination) conflictingWith(quorum string, installed nodelist.List) (pods []string) {

@@ -21,7 +21,9 @@ func TestRunningPodsAreComparedWithTheInstalledList(t *testing.T) {
 		`other: {nodes: ["x:1"]}`: 0,
 	} {
 		e := &examination{candidates: []cluster.Candidate{{Pod: pod}}}
-		if err := e.compareWithInstalled("quorums:\n  " + quorum); err != nil || len(e.diagnosis.Set) != problems {
+		err := e.installed.parse("quorums:\n  " + quorum)
+		e.check(t.Context(), "installed node lists", e.installedLists)
+		if err != nil || len(e.diagnosis.Set) != problems {
 			t.Errorf("%s: %+v, want %d problems; error %v", quorum, e.diagnosis.Set, problems, err)
 		}
 	}

@@ -6,17 +6,19 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 func forwardingPod(namespace string) cluster.Candidate {
 	pod := &corev1.Pod{Status: corev1.PodStatus{PodIP: "192.0.2.7"}}
 	pod.Namespace, pod.Name, pod.Labels = namespace, "web-a", map[string]string{"app": "web"}
-	pod.Spec.InitContainers = []corev1.Container{
-		{Name: podview.ForwarderName, Ports: []corev1.ContainerPort{{ContainerPort: 29442}}},
+	pod.Annotations = map[string]string{annotations.Forward: "http"}
+	pod.Spec.Containers = []corev1.Container{
+		{Name: "app", Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}},
 	}
 	return cluster.Candidate{Pod: pod}
 }
@@ -55,19 +57,20 @@ func TestClosedPeerPort(t *testing.T) {
 		},
 	} {
 		team := map[string]string{"team": "a"}
-		namespaces := map[string]*namespacePolicies{"shop": {name: "shop", labels: team}, "eu": {name: "eu", labels: team}}
+		n := network{namespaces: map[string]labels.Set{"shop": team, "eu": team}}
 		for _, text := range c.policies {
 			policy := &networkingv1.NetworkPolicy{}
 			if err := yaml.UnmarshalStrict([]byte(text), &policy.Spec); err != nil {
 				t.Fatal(name, err)
 			}
-			namespaces["shop"].policies = append(namespaces["shop"].policies, policy)
+			policy.Namespace = "shop"
+			n.Policies = append(n.Policies, policy)
 		}
 		pods := []cluster.Candidate{forwardingPod("shop")}
 		if c.shared {
 			pods = append(pods, forwardingPod("eu"))
 		}
-		if got, _, _ := strings.Cut(closedPeerPort(pods, namespaces), " "); got != c.want {
+		if got, _, _ := strings.Cut(n.closedPeerPort(pods), " "); got != c.want {
 			t.Errorf("%s: closed direction %q, want %q", name, got, c.want)
 		}
 	}

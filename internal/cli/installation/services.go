@@ -96,7 +96,7 @@ func (e *examination) holderOutside(pods []backend) *cluster.Candidate {
 // cause says why a Service has no ready endpoint.
 type cause struct {
 	text, advice string
-	problem      string         // empty means serviceHasNoEndpoint
+	problem      problem        // empty means serviceHasNoEndpoint
 	verdict      survey.Verdict // empty means a warning; fit if the user has asked for this state
 }
 

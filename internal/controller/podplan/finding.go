@@ -3,9 +3,10 @@ package podplan
 import "fmt"
 
 // Finding is a setting that podlease accepts, but that may not do what the user wants. The webhook
-// warns about it at apply, and doctor reports it.
+// warns about it at apply, and adopt and doctor report it.
 type Finding struct {
-	Kind            FindingKind
+	Kind FindingKind
+	// Remedy is empty if Problem includes it.
 	Problem, Remedy string
 }
 
@@ -30,6 +31,11 @@ const (
 	CapabilitiesLost FindingKind = "capabilities-lost"
 	RunLost          FindingKind = "run-lost"
 	ReadinessIgnored FindingKind = "load-balancer-ignores-readiness"
+	RunNeverEnds     FindingKind = "run-never-ends"
+	CanaryTakesAll   FindingKind = "canary-takes-all"
+	SizeRefused      FindingKind = "limit-range-refuses-pods"
+	QuotaTooSmall    FindingKind = "quota-too-small"
+	OtherWarning     FindingKind = "workload-warning"
 
 	BypassesForwarder FindingKind = "service-bypasses-forwarder"
 	ForwarderGap      FindingKind = "forwarder-gap"
@@ -39,9 +45,16 @@ const (
 	WaitsForProbe     FindingKind = "forwarder-waits-for-probe"
 	ForwarderPorts    FindingKind = "forwarder-ports"
 	MetricsForwarded  FindingKind = "metrics-forwarded"
+	ClientPortClosed  FindingKind = "client-port-closed"
+	PolicyOmitsPort   FindingKind = "policy-omits-port"
 )
 
-func (f Finding) String() string { return f.Problem + ": " + f.Remedy }
+func (f Finding) String() string {
+	if f.Remedy == "" {
+		return f.Problem
+	}
+	return f.Problem + ": " + f.Remedy
+}
 
 // Found returns a list with one finding.
 func Found(kind FindingKind, remedy, format string, args ...any) []Finding {

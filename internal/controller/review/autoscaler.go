@@ -8,11 +8,18 @@ import (
 	"github.com/podlease/podlease/internal/controller/podplan"
 )
 
+func (w Workload) autoscalers(c Cluster) (out []podplan.Finding) {
+	for _, a := range within(w.Namespace, c.Autoscalers) {
+		out = append(out, w.Autoscaled(a)...)
+	}
+	return out
+}
+
 // Autoscaled checks an autoscaler, if it is the workload's. The utilization of a whole Pod includes
 // the requests of the idle sidecar, so a saturated app can stay below the target.
 func (w Workload) Autoscaled(a *autoscalingv2.HorizontalPodAutoscaler) []podplan.Finding {
-	if ref := a.Spec.ScaleTargetRef; !w.WantsSidecar() || a.Namespace != w.Namespace || ref.Kind != w.Kind ||
-		ref.Name != w.Name || replicas(a.Spec.MinReplicas) >= a.Spec.MaxReplicas {
+	if ref := a.Spec.ScaleTargetRef; !w.WantsSidecar() || ref.Kind != w.Kind || ref.Name != w.Name ||
+		replicas(a.Spec.MinReplicas) >= a.Spec.MaxReplicas {
 		return nil
 	}
 	for _, m := range a.Spec.Metrics {

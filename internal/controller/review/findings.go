@@ -1,7 +1,6 @@
 package review
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,18 +14,6 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// Cluster has what the checks know about the cluster of a workload.
-type Cluster struct {
-	// Minor is the minor version of Kubernetes, such as 30, or 0 if it is unknown.
-	Minor int
-	// RoleLabel is the key of the role label; empty means the default.
-	RoleLabel string
-	// Services may be from any namespace. The webhook reads them only if [Workload.NeedsServices].
-	Services []*corev1.Service
-}
-
-func (c Cluster) roleLabel() string { return cmp.Or(c.RoleLabel, annotations.Role) }
-
 // Findings checks a workload. It needs no settings of the installation.
 func (w Workload) Findings(c Cluster) []podplan.Finding {
 	if !w.WantsSidecar() {
@@ -34,7 +21,13 @@ func (w Workload) Findings(c Cluster) []podplan.Finding {
 	}
 	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),
 		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c), w.longStop(), w.forwarding(c), w.loadBalancers(c),
-		w.lostCapabilities())
+		w.lostCapabilities(), w.canary(), w.autoscalers(c), c.PodFindings(w.Outline))
+}
+
+// PodFindings are those [Workload.Findings] that need only a Pod. A running Pod can have more of
+// them than its template, because other webhooks add containers.
+func (c Cluster) PodFindings(o podplan.Outline) []podplan.Finding {
+	return slices.Concat(c.policyFindings(o), helpersOfRun(o))
 }
 
 // misplaced finds settings outside the Pod template, which have no effect (istio/istio#3664). It

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/forwarder/spec"
@@ -28,37 +29,12 @@ func (w Workload) forwarding(c Cluster) []podplan.Finding {
 }
 
 // Services returns those Services of the cluster that select the workload's active Pod.
-func (w Workload) Services(c Cluster) []*corev1.Service {
-	return slices.DeleteFunc(slices.Clone(c.Services), func(s *corev1.Service) bool {
-		return !w.selectedBy(s, c) || s.Spec.Type == corev1.ServiceTypeExternalName
-	})
-}
+func (w Workload) Services(c Cluster) []*corev1.Service { return c.servicesOf(w.Pod) }
 
 func isHeadless(s *corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
 
-// target returns the number of the TCP port in an injected Pod to which a Service's port leads, or 0.
 func (w Workload) target(s *corev1.Service, port corev1.ServicePort) int32 {
-	switch {
-	case !podplan.IsTCP(port.Protocol):
-		return 0
-	case isHeadless(s): // nothing translates the port that a client dials
-		return port.Port
-	case port.TargetPort.Type == intstr.Int:
-		return cmp.Or(port.TargetPort.IntVal, port.Port)
-	}
-	for _, r := range w.Routes {
-		if r.Name == port.TargetPort.StrVal {
-			return r.Listen
-		}
-	}
-	if _, named := podplan.NamedPort(w.Pod, port.TargetPort.StrVal); named != nil {
-		return named.ContainerPort
-	}
-	return 0
-}
-
-func (w Workload) leadsTo(s *corev1.Service, number int32) bool {
-	return slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return w.target(s, p) == number })
+	return targetOf(w.Outline, s, port)
 }
 
 // isForwarded reports whether a Service's port leads to a forwarded port, by either number.
@@ -73,9 +49,9 @@ func (w Workload) isForwarded(s *corev1.Service, port corev1.ServicePort) bool {
 func (w Workload) bypasses(c Cluster) (out []podplan.Finding) {
 	services := w.Services(c)
 	for _, r := range w.Routes {
-		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return w.leadsTo(s, r.Listen) })
+		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return leadsTo(w.Outline, s, r.Listen) })
 		for _, s := range services {
-			if r.Sharing != podplan.Shared && w.leadsTo(s, r.App) &&
+			if r.Sharing != podplan.Shared && leadsTo(w.Outline, s, r.App) &&
 				(!isHeadless(s) || !served && s.Spec.Selector[c.roleLabel()] == "") {
 				out = append(out, bypass(r, s)...)
 			}
@@ -130,12 +106,19 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 
 // forwardHints says what the objects need that the review does not see.
 func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
-	hasService := len(w.Services(c)) > 0
+	hasService, needed := len(w.Services(c)) > 0, c.NeededPorts(w.Outline)
 	for _, r := range w.Routes {
+		var forClients []string
+		for _, port := range needed {
+			if port.Route.Name == r.Name && !port.Peer {
+				forClients = append(forClients, strconv.Itoa(int(port.Number)))
+			}
+		}
 		out = append(out, podplan.Found(podplan.ForwarderPorts,
-			fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %d, and the %s's own Pods at %d; "+
+			fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %s, and the %s's own Pods at %d; "+
 				"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
-				r.Listen, w.Kind, r.Peer), "the forwarder has its own ports for %q", r.Name)...)
+				strings.Join(forClients, " and "), w.Kind, r.Peer),
+			"the name %q now means the forwarder's port %d", r.Name, r.Listen)...)
 		if hasService || r.Sharing == podplan.Shared {
 			continue
 		}
@@ -176,7 +159,7 @@ func (w Workload) unreadyClients(c Cluster) (out []podplan.Finding) {
 		return nil
 	}
 	for _, s := range w.Services(c) {
-		forwarded := func(r podplan.Route) bool { return w.leadsTo(s, r.Listen) }
+		forwarded := func(r podplan.Route) bool { return leadsTo(w.Outline, s, r.Listen) }
 		if s.Spec.PublishNotReadyAddresses && slices.ContainsFunc(w.Routes, forwarded) {
 			out = append(out, podplan.Found(podplan.WaitsForProbe,
 				fmt.Sprintf("if the app needs a request to become ready, set %s: %q", annotations.AppHealth, annotations.Off),

@@ -86,8 +86,8 @@ func (w Workload) hidesProbe(c *corev1.Container, s *corev1.Service) bool {
 	if _, named := podplan.NamedPort(w.Pod, target.StrVal); target.Type == intstr.String && named != nil {
 		port = named.ContainerPort
 	}
-	return w.Exec && c == w.App && w.leadsTo(s, port) ||
-		slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return r.App == port && w.leadsTo(s, r.Listen) })
+	return w.Exec && c == w.App && leadsTo(w.Outline, s, port) ||
+		slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return r.App == port && leadsTo(w.Outline, s, r.Listen) })
 }
 
 // namedHealthPort finds a health check that the AWS Load Balancer Controller refuses for IP targets:

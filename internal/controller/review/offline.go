@@ -13,12 +13,13 @@ func CheckOffline(w Workload, c Cluster) Result {
 	return Check(w, injection.Settings{
 		Installation: c.Installation(), KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool",
 		Quorums: map[string]injection.Quorum{podsettings.QuorumOf(w.Template.Annotations): {Nodes: []string{"redis"}}},
-	}, c.Services...)
+	}, c)
 }
 
 // Installation returns the installation that [CheckOffline] assumes.
 func (c Cluster) Installation() podsettings.Installation {
 	return podsettings.Installation{
-		RoleLabel: c.RoleLabel, CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
+		RoleLabel: c.RoleLabel, Defaults: c.Defaults,
+		CrossNamespaceLocks: true, RestartAllContainers: true, Quarantine: new(24 * time.Hour),
 	}
 }

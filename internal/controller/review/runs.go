@@ -1,11 +1,32 @@
 package review
 
 import (
+	"strings"
+
 	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
+
+// helpersOfRun finds the ordinary containers beside the command of a scheduled run. Such a container
+// often waits for a sign of the command, which a Pod that skips the run never gives.
+func helpersOfRun(o podplan.Outline) []podplan.Finding {
+	var helpers []string
+	for _, c := range o.Pod.Spec.Containers {
+		if c.Name != o.AppName() && !podview.IsAdded(c) {
+			helpers = append(helpers, c.Name)
+		}
+	}
+	if o.Pod.Annotations[annotations.RunID] == "" || len(helpers) == 0 {
+		return nil
+	}
+	return podplan.Found(podplan.RunNeverEnds,
+		"make each helper a native sidecar: move it to initContainers, with restartPolicy: Always",
+		"a Pod skips the command of a run that has succeeded, so its Job never ends if container %s waits for that command",
+		strings.Join(helpers, " or "))
+}
 
 // runHints finds the Job of a scheduled run that judges a deleted Pod only by its exit code. The
 // review cannot know that code.

@@ -30,3 +30,22 @@ func TestAJobThatJudgesAnEvictedRunByItsExitCodeGetsAHint(t *testing.T) {
 		}
 	}
 }
+
+func TestAHelperBesideAScheduledRunMustBeANativeSidecar(t *testing.T) {
+	cron := func(mode string, helper corev1.Container) *batchv1.CronJob {
+		c := &batchv1.CronJob{ObjectMeta: named}
+		c.Spec.JobTemplate.Spec.Template = template("mode", mode, "app-container", "app")
+		pod := &c.Spec.JobTemplate.Spec.Template.Spec
+		if helper.RestartPolicy == nil {
+			pod.Containers = append(pod.Containers, helper)
+		} else {
+			pod.InitContainers = append(pod.InitContainers, helper)
+		}
+		return c
+	}
+	proxy := corev1.Container{Name: "proxy"}
+	expectFinding(t, cron("cron", proxy), recent, "never ends if container proxy waits", "native sidecar")
+	expectFinding(t, cron("worker", proxy), recent)
+	proxy.RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
+	expectFinding(t, cron("cron", proxy), recent)
+}

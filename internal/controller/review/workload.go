@@ -1,5 +1,5 @@
-// Package review checks a workload when a user applies it, and for podlease doctor. Its functions
-// are pure.
+// Package review checks a workload when a user applies it, and for podlease adopt and doctor. Its
+// functions are pure.
 package review
 
 import (
@@ -20,6 +20,9 @@ import (
 
 // Result has the warnings or the refusal for a user who applies a workload.
 type Result struct {
+	// Findings are for a caller that sees the cluster, and shows all of them each time. They have all
+	// warnings, and the hints except those about unseen Services and about the Pod's mesh.
+	Findings []podplan.Finding
 	Warnings []string
 	// Hints are about what the review cannot see or judge, so they may not apply.
 	Hints   []string
@@ -92,26 +95,29 @@ func replicas(n *int32) int32 {
 	return *n
 }
 
-// Check injects the sidecar into a trial Pod of the workload, and checks the workload's
-// strategy, selector, annotations and Services.
-func Check(w Workload, settings injection.Settings, services ...*corev1.Service) Result {
-	trial := injection.Inject(w.Pod, w.request(), settings)
-	cluster := Cluster{Minor: settings.KubernetesMinor, RoleLabel: settings.RoleLabel, Services: services}
-	result := Result{Pod: trial.Pod, Warnings: podplan.Texts(w.Findings(cluster))}
+// Check injects the sidecar into a trial Pod of the workload, and checks the workload and the objects
+// beside it. The check at apply, adopt and doctor all get their findings here.
+func Check(w Workload, settings injection.Settings, c Cluster) Result {
+	c.Minor, c.RoleLabel = settings.KubernetesMinor, settings.RoleLabel
+	plain := c.withDefaults(w.Pod)
+	trial := injection.Inject(plain, w.request(), settings)
+	result := Result{Pod: trial.Pod, Findings: w.Findings(c)}
 	for _, warning := range trial.Warnings {
-		if !slices.Contains(result.Warnings, warning) {
-			result.Warnings = append(result.Warnings, warning)
+		if !slices.Contains(podplan.Texts(result.Findings), warning) {
+			result.Findings = append(result.Findings, podplan.Finding{Kind: podplan.OtherWarning, Problem: warning})
 		}
 	}
 	if trial.Refusal != nil {
 		result.Refusal = fmt.Errorf("%s: %w", w.Path, trial.Refusal)
 	}
 	if trial.Pod == nil {
+		result.Warnings = podplan.Texts(result.Findings)
 		return result
 	}
-	result.Warnings = slices.Concat(result.Warnings, podplan.Texts(w.Unobeyed(cluster)), w.healthWarnings())
-	result.Hints = podplan.Texts(append(w.serviceHints(cluster), w.runHints()...))
-	result.Hints = append(result.Hints, podplan.Texts(injection.MeshFindings(trial.Pod, services...))...)
+	warnings := slices.Concat(result.Findings, w.Unobeyed(c), w.withoutProbe(), w.sizeFindings(c, plain, trial.Pod))
+	hints := slices.Concat(w.runHints(), w.PartFindings(within(w.Namespace, c.Claims)))
+	result.Findings, result.Warnings = slices.Concat(warnings, hints), podplan.Texts(warnings)
+	result.Hints = podplan.Texts(slices.Concat(w.serviceHints(c), injection.MeshFindings(trial.Pod, c.Services...), hints))
 	if refused := cmp.Or(w.checkReadiness(), w.checkRun()); refused != nil {
 		result.Refusal = fmt.Errorf("podlease: %w", w.Blame(refused, w.Path.Child("metadata")))
 	}
@@ -136,20 +142,20 @@ func (w Workload) pod() *corev1.Pod {
 	return pod
 }
 
-// healthWarnings warns if the sidecars cannot check whether the app works. It ignores Jobs, because
+// withoutProbe warns if the sidecars cannot check whether the app works. It ignores Jobs, because
 // they end by themselves, and on-loss: exec, because it runs the command only while the Pod is
 // active.
-func (w Workload) healthWarnings() []string {
+func (w Workload) withoutProbe() []podplan.Finding {
 	set := w.Template.Annotations
 	endless := w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
 	asks := set[annotations.AppHealth] == "" || set[annotations.AppHealth] == annotations.Auto
 	if !endless || !asks || w.Exec || w.App != nil && w.App.ReadinessProbe != nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("container %q has no readiness probe, "+
-		"so a Pod whose app hangs stays active: add a readinessProbe to the container, "+
-		"or the annotation %s: http://127.0.0.1:PORT/PATH to the Pod template",
-		w.AppName(), annotations.AppHealth)}
+	return podplan.Found(podplan.OtherWarning,
+		fmt.Sprintf("add a readinessProbe to the container, "+
+			"or the annotation %s: http://127.0.0.1:PORT/PATH to the Pod template", annotations.AppHealth),
+		"container %q has no readiness probe, so a Pod whose app hangs stays active", w.AppName())
 }
 
 // checkRun refuses a Job with several Pods that all have the same run ID, because only one of them

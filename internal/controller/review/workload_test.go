@@ -32,7 +32,8 @@ func check(t *testing.T, object any) review.Result {
 	if !ok {
 		t.Fatalf("%T is not known", object)
 	}
-	return review.Check(w, settings(), selecting(annotations.Role, annotations.RoleActive))
+	return review.Check(w, settings(),
+		review.Cluster{Services: []*corev1.Service{selecting(annotations.Role, annotations.RoleActive)}})
 }
 
 func deployment(replicas int32, unavailable any, pairs ...string) *appsv1.Deployment {
@@ -206,7 +207,7 @@ func TestCheckAtApplyNamesTheSettingOfAnotherMesh(t *testing.T) {
 		d.Namespace, d.Name = "shop", "orders"
 		d.Spec.Template = corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}
 		w, _ := review.AsWorkload(d)
-		hints := review.Check(w, settings()).Hints
+		hints := review.Check(w, settings(), review.Cluster{}).Hints
 		if slices.ContainsFunc(hints, func(h string) bool { return strings.HasSuffix(h, "add 8484 to "+key) }) != want {
 			t.Errorf("excluded ports %s: hints %q, want the setting named = %v", excluded, hints, want)
 		}

@@ -17,7 +17,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/podlease/podlease/internal/controller/injection"
-	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 )
 
@@ -100,11 +99,8 @@ func (w *Workloads) review(ctx context.Context, kind, namespace string, raw []by
 	if err != nil { // accept the workload, because the webhook for Pods checks the quorum again
 		w.Log.Error(err, "quorum of a workload not checked", "namespace", namespace, "name", workload.Name)
 	}
-	result := review.Check(workload, settings, w.services(ctx, workload)...)
-	if result.Pod != nil {
-		result.Hints = append(result.Hints, podplan.Texts(workload.PartFindings(w.claims(ctx, workload)))...)
-	}
-	return result, nil
+	beside := review.Cluster{Services: w.services(ctx, workload), Claims: w.claims(ctx, workload)}
+	return review.Check(workload, settings, beside), nil
 }
 
 func newWorkload(kind string) client.Object {

@@ -13,9 +13,8 @@ var _ = Describe("podlease doctor, with a forwarder", func() {
 	It("finds a peer port that a NetworkPolicy closes", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "peers")
 		pod{ns, "web", "web-a", "active", answersAs("active", ""), func(p *corev1.Pod) {
-			p.Spec.InitContainers = append(p.Spec.InitContainers, corev1.Container{
-				Name: "podlease-forwarder", Image: "sidecar", Ports: []corev1.ContainerPort{{ContainerPort: 29442}},
-			})
+			p.Annotations["podlease.io/forward"] = "http"
+			p.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}
 		}}.create(ctx)
 		examine := func() diagnosis { return diagnose(podlease(ctx, "doctor", "-n", ns, "-o=json")) }
 		Expect(examine().of("peer ports").Verdict).To(Equal("fit"))
