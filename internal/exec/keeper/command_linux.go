@@ -43,6 +43,9 @@ func NewCommand(argv, env []string, signals Signals, log logr.Logger) (*Command,
 	if err != nil {
 		return nil, err
 	}
+	if hasCPULimit(os.DirFS("/")) {
+		setSlices(shortSlice)
+	}
 	env = without(env, "PODLEASE_TERM", "PODLEASE_FENCING_TOKEN", "PODLEASE_RUN")
 	c := &Command{path: path, argv: argv, env: env, signals: signals, log: log, job: newJob()}
 	go c.watch(children)

@@ -33,7 +33,7 @@ func Main() {
 	syscall.CloseOnExec(l.hold)
 	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}, signals: received}
 	k.Signals, k.received = l.signals, map[syscall.Signal]time.Duration{}
-	k.arrivals, k.reporter = k.guard.arrivals(), l.reporter
+	k.arrivals, k.reporter, k.cpuLimited = k.guard.arrivals(), l.reporter, hasCPULimit(os.DirFS("/"))
 	if errno, failed := errors.AsType[syscall.Errno](k.run(l)); failed {
 		k.status.Errno = uint32(errno)
 	}
@@ -72,7 +72,8 @@ type keeper struct {
 
 	signaller
 
-	suspended bool
+	suspended  bool
+	cpuLimited bool
 }
 
 // run starts the command, and returns when all its processes have exited.
@@ -133,8 +134,11 @@ func (k *keeper) do(e stopping.Effect, l launch) error {
 		k.suspended = false
 		k.signalAll(syscall.SIGCONT, syscall.SIGCONT)
 	case stopping.KillAll:
-		k.bystander.end()
-		k.signalAll(syscall.SIGKILL, syscall.SIGKILL)
+		k.killAll()
+	case stopping.LowerPriority:
+		if k.cpuLimited {
+			k.lowerPriority()
+		}
 	case stopping.Report:
 		go k.reporter.Lives(context.Background()) // the loop must not wait; the request has a deadline
 	}
@@ -165,6 +169,10 @@ func (k *keeper) noteSignal(received os.Signal) {
 }
 
 func (k *keeper) start(l launch) error {
+	if k.cpuLimited { // the command must not inherit the guard's slice
+		setSlices(usualSlice)
+		defer setSlices(shortSlice)
+	}
 	guardGroup, _ := unix.Getpgid(os.Getppid())
 	pid, err := syscall.ForkExec(l.path, l.argv, &syscall.ProcAttr{
 		Env: l.env, Files: []uintptr{0, 1, 2},

@@ -66,13 +66,23 @@ func procUsable() bool {
 // descendants returns the processes below root, including zombies. It leaves out the processes in
 // skip with their own descendants.
 func descendants(root int, skip map[int]bool) []int {
+	return visitDescendants(root, skip, func(int) {})
+}
+
+// visitDescendants is descendants, but also visits root and each of them before it lists their
+// children.
+func visitDescendants(root int, skip map[int]bool, visit func(pid int)) []int {
 	if !procUsable() {
 		return nil
 	}
+	childrenOf := listedChildren
 	if _, err := os.Stat("/proc/thread-self/children"); err != nil { // needs CONFIG_PROC_CHILDREN
-		return walk(root, skip, scanChildren())
+		childrenOf = scanChildren()
 	}
-	return walk(root, skip, listedChildren)
+	return walk(root, skip, func(pid int) []int {
+		visit(pid)
+		return childrenOf(pid)
+	})
 }
 
 func walk(root int, skip map[int]bool, childrenOf func(int) []int) []int {

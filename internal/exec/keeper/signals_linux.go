@@ -73,6 +73,16 @@ func (k *keeper) signalAll(toGroup, toOthers syscall.Signal) {
 	}
 }
 
+// killAll kills the command's group before it searches for other processes. The search takes a while
+// for each thread, and a busy command leaves the keeper little CPU time.
+func (k *keeper) killAll() {
+	if !k.status.Exited {
+		_ = syscall.Kill(-int(k.status.PID), syscall.SIGKILL)
+	}
+	k.bystander.end()
+	k.signalAll(syscall.SIGKILL, syscall.SIGKILL)
+}
+
 // processes returns the processes of the command.
 func (k *keeper) processes() []int {
 	return descendants(os.Getpid(), map[int]bool{k.bystander.pid: true})

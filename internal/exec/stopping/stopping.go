@@ -59,15 +59,16 @@ type EffectKind uint8
 
 // The effects.
 const (
-	Start       EffectKind = iota // start the command
-	Refuse                        // exit without a start, because the permit has ended
-	Interrupt                     // remember that the term has ended while the command's own process ran
-	Signal                        // send Effect.Signal to the command
-	SignalRest                    // send SIGTERM to each other process that has not got it
-	SuspendAll                    // stop all processes
-	ContinueAll                   // send SIGCONT to all processes
-	KillAll                       // send SIGKILL to all processes
-	Report                        // tell the sidecar that a process lives
+	Start         EffectKind = iota // start the command
+	Refuse                          // exit without a start, because the permit has ended
+	Interrupt                       // remember that the term has ended while the command's own process ran
+	Signal                          // send Effect.Signal to the command
+	SignalRest                      // send SIGTERM to each other process that has not got it
+	SuspendAll                      // stop all processes
+	ContinueAll                     // send SIGCONT to all processes
+	KillAll                         // send SIGKILL to all processes
+	Report                          // tell the sidecar that a process lives
+	LowerPriority                   // let the keeper run before the command, so that SIGKILL is in time
 )
 
 // Effect is one thing to do.
@@ -111,6 +112,7 @@ type Machine struct {
 	schedule term.Schedule
 	started  bool
 	ended    bool // the term has ended
+	lowered  bool // the command's priority
 	stop     stopSignal
 	guessed  bool // the last Order.Asked
 	waiting  []waitingSignal
@@ -150,6 +152,10 @@ func (m *Machine) Step(now time.Duration, e Event) []Effect {
 	if now >= m.schedule.Kill {
 		m.emit(KillAll)
 		return m.effects
+	}
+	if m.ended && !m.lowered && now >= m.schedule.Lost {
+		m.lowered = true
+		m.emit(LowerPriority)
 	}
 	for _, o := range e.Orders {
 		m.follow(o)
@@ -270,7 +276,7 @@ func (m *Machine) Wake() time.Duration {
 		return m.now + KillInterval
 	}
 	next := min(s.Kill, m.reportAt)
-	for _, at := range [...]time.Duration{s.Refuse, s.SignalAll, m.restAt} {
+	for _, at := range [...]time.Duration{s.Refuse, s.Lost, s.SignalAll, m.restAt} {
 		if at > m.now {
 			next = min(next, at)
 		}

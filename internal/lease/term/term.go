@@ -30,6 +30,7 @@ func Until(ends, budget time.Duration) Permit {
 // Schedule has the steps that stop an app, and the latest time for each.
 type Schedule struct {
 	Refuse time.Duration // no command starts, and the forwarder opens no connection to the app
+	Lost   time.Duration // the lease is lost: the stop budget begins, also after a planned end
 
 	Signal    time.Duration // the command gets its stop signal, even if connections are still open
 	SignalAll time.Duration // its other processes get SIGTERM
@@ -57,7 +58,8 @@ func (p Permit) Schedule() Schedule {
 		delay = short / 3
 	}
 	return Schedule{
-		Refuse: p.Ends, Signal: min(p.Ends+delay, kill), SignalAll: kill - (short-delay)/2, Kill: kill,
+		Refuse: p.Ends, Lost: p.Deadline - p.Budget,
+		Signal: min(p.Ends+delay, kill), SignalAll: kill - (short-delay)/2, Kill: kill,
 		Reset:         min(p.Deadline-p.Budget/2, max(p.Ends+p.Budget/2, p.FinishBy)),
 		KillForwarder: p.Deadline - p.Budget/4,
 	}

@@ -28,15 +28,21 @@ func TestSchedule(t *testing.T) {
 		},
 		"a planned end has the grace period": {
 			term.Permit{Deadline: 35000 * ms, Budget: budget, FinishBy: 30000 * ms},
-			term.Schedule{SignalAll: 29250 * ms, Kill: 30000 * ms, Reset: 30000 * ms, KillForwarder: 34500 * ms},
+			term.Schedule{
+				Lost: 33000 * ms, SignalAll: 29250 * ms, Kill: 30000 * ms, Reset: 30000 * ms, KillForwarder: 34500 * ms,
+			},
 		},
 		"a planned end has no more than the lease": {
 			term.Permit{Deadline: 9000 * ms, Budget: budget, FinishBy: 30000 * ms},
-			term.Schedule{SignalAll: 7750 * ms, Kill: 8500 * ms, Reset: 8000 * ms, KillForwarder: 8500 * ms},
+			term.Schedule{
+				Lost: 7000 * ms, SignalAll: 7750 * ms, Kill: 8500 * ms, Reset: 8000 * ms, KillForwarder: 8500 * ms,
+			},
 		},
 		"a planned end has no less than a failure": {
 			term.Permit{Deadline: 9000 * ms, Budget: budget, FinishBy: 100 * ms},
-			term.Schedule{SignalAll: 750 * ms, Kill: 1500 * ms, Reset: 1000 * ms, KillForwarder: 8500 * ms},
+			term.Schedule{
+				Lost: 7000 * ms, SignalAll: 750 * ms, Kill: 1500 * ms, Reset: 1000 * ms, KillForwarder: 8500 * ms,
+			},
 		},
 	} {
 		if got := tc.permit.Schedule(); got != tc.want {
