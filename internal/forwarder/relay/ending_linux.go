@@ -16,14 +16,14 @@ import (
 // may then finish within the grace period.
 const shutdownTime = 5 * time.Second
 
-// busy reports whether a request is under way: the client has spoken last, bytes are on their way,
-// or the app has sent some within the idle limit. It needs to know no protocol for that.
+// busy reports whether a request is under way: the app has not answered, bytes are on their way, or
+// the app has sent some within the idle limit. It needs to know no protocol for that.
 func (c *connection) busy(now, idleLimit time.Duration) bool {
 	recent := now < c.since+idleLimit
 	if c.client.shut { // the kernel has the app's whole stream, so only an upload can go on
 		return c.asked && recent || c.client.hasBytes()
 	}
-	if c.asked || recent || c.server.hasBytes() {
+	if c.unanswered(now-c.since) || recent || c.server.hasBytes() {
 		return true
 	}
 	undelivered, _ := c.client.unconfirmed()

@@ -9,7 +9,7 @@ const (
 	receiptSize = 80
 	// shutdownIdle is how long a connection may be idle after shutdownTime.
 	shutdownIdle = time.Second
-	// receiptIdle replaces it while the app may only have confirmed a request.
+	// receiptIdle is how long the answer may follow a receipt.
 	receiptIdle = 10 * time.Second
 )
 
@@ -41,14 +41,15 @@ func (e *exchange) record(now, silence time.Duration, up, down uint64) {
 	e.replied += down
 }
 
+// unanswered reports whether the client may wait for an answer after this silence: it has spoken last,
+// or the app may only have confirmed the request.
+func (e *exchange) unanswered(silence time.Duration) bool {
+	return e.asked || e.begun && e.replied <= receiptSize && silence < receiptIdle
+}
+
 // shutdownLimit returns how long the connection may be idle in a relay that has stopped listening.
-//
-// The end of a term has no such rule: there new clients wait for each connection that stays.
 func (e *exchange) shutdownLimit(stoppedAt time.Duration) time.Duration {
-	switch {
-	case e.begun && e.replied <= receiptSize: // the answer may still follow
-		return receiptIdle
-	case e.pauseEnd > stoppedAt: // this client would keep its connection until SIGKILL cuts a request
+	if e.pauseEnd > stoppedAt { // this client would keep its connection until SIGKILL cuts a request
 		return min(shutdownIdle, e.pause/2)
 	}
 	return shutdownIdle

@@ -17,7 +17,7 @@ type talk struct {
 // pass lets bytes pass after a silence, unless the relay has ended the connection meanwhile.
 func (t *talk) pass(silence time.Duration, up, down uint64) {
 	end := t.now + silence
-	t.cut = t.cut || !t.asked && end > max(t.stoppedAt+shutdownTime, t.now+t.shutdownLimit(t.stoppedAt))
+	t.cut = t.cut || !t.unanswered(silence) && end > max(t.stoppedAt+shutdownTime, t.now+t.shutdownLimit(t.stoppedAt))
 	t.now = end
 	t.record(end, silence, up, down)
 }
