@@ -40,8 +40,9 @@ func (k *keeper) startCommand() *command {
 	k.commands = append(k.commands, c)
 	k.repairs = append(k.repairs, c.makeKillable)
 	w.starts++
+	mayBeStopping := k.deletedAt != 0 || k.now >= k.guard.standing.Schedule.Refuse // rule 27 then allows it
 	if c.lease != nil && c.sidecar.lives() && c.sidecar.machine.Phase() == candidate.Active &&
-		c.lease.term == k.guard.start.Term {
+		c.lease.term == k.guard.start.Term && !mayBeStopping {
 		k.judgePorts("the command starts")
 	}
 	k.note("the command starts: child %t, unkillable %t, its stop takes %v", c.child, c.unkillable, c.stopTakes)

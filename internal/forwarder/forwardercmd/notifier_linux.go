@@ -54,23 +54,26 @@ func (n *notifier) stop() {
 func (n *notifier) notify(ctx context.Context, ip netip.Addr, notice string) {
 	for try, noted := 0, false; try < noticeTries && !noted && ctx.Err() == nil; try++ {
 		tryCtx, cancel := context.WithTimeout(ctx, noticeInterval)
-		if noted = sendNotice(tryCtx, netip.AddrPortFrom(ip, n.cfg.Ports[try%len(n.cfg.Ports)].Peer), notice); !noted {
+		peer := netip.AddrPortFrom(ip, n.cfg.Ports[try%len(n.cfg.Ports)].Peer)
+		noted = askPeer(tryCtx, peer, notice) == routing.Noted
+		if !noted {
 			<-tryCtx.Done()
 		}
 		cancel()
 	}
 }
 
-func sendNotice(ctx context.Context, to netip.AddrPort, notice string) (noted bool) {
+// askPeer sends a hello or a notice to another forwarder. After an error, the answer is short or empty.
+func askPeer(ctx context.Context, to netip.AddrPort, line string) string {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err != nil {
-		return false
+		return ""
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if _, err := io.WriteString(conn, notice); err != nil {
-		return false
+	if _, err := io.WriteString(conn, line); err != nil {
+		return ""
 	}
 	answer, _ := io.ReadAll(io.LimitReader(conn, routing.GreetingSize))
-	return string(answer) == routing.Noted
+	return string(answer)
 }

@@ -55,6 +55,8 @@ func followSidecar(ctx context.Context, o *options, r *relay.Relay, log logr.Log
 	dialer := net.Dialer{Timeout: time.Second}
 	socket, notices := protocol.Socket(o.controlListen), notifier{cfg: o.relay}
 	defer notices.stop()
+	check := appCheck{cfg: o.relay, serves: r.Serves}
+	defer check.stop()
 	log.Info("waiting for a sidecar with --forward", "socket", socket)
 	for ; ctx.Err() == nil; time.Sleep(redialInterval) {
 		if conn, err := dialer.DialContext(ctx, "unix", socket); err == nil {
@@ -62,6 +64,7 @@ func followSidecar(ctx context.Context, o *options, r *relay.Relay, log logr.Log
 			protocol.Exchange(ctx, conn, r.Reports, func(order protocol.Order) {
 				r.Follow(order)
 				notices.follow(ctx, order)
+				check.follow(ctx, order)
 			})
 			log.Info("sidecar disconnected")
 		}

@@ -16,9 +16,21 @@ type Order struct {
 	Former []Holder // with a permit: the last other Pods that were active
 	// Grace is how long requests may finish after the forwarder has been asked to exit.
 	Grace time.Duration
+	AppPorts
+}
+
+// AppPorts has what decides whether the forwarder listens at the app's own ports (rule 27).
+type AppPorts struct {
 	// Standby says that no command runs, and that none starts before the forwarder has confirmed an
-	// order without it. So the forwarder may listen at the app's own ports (rule 27).
+	// order without it.
 	Standby bool
+	// Stopping says that the term or the Pod ends, and that the command has been asked to exit. It may
+	// close its listeners long before it does.
+	Stopping bool
+	// Failed says that the command of this Pod's last term has failed before it passed a probe.
+	Failed bool
+	// LeftToOthers says that another container may need the ports.
+	LeftToOthers bool
 }
 
 // Permit allows the forwarder to pass bytes to the app (rule 22 of docs/architecture.md).

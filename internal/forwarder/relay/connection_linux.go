@@ -29,6 +29,7 @@ const resetDelay = 5 * time.Second
 type connection struct {
 	port     *port
 	fromPeer bool
+	atApp    bool // the client has connected to the app's own number
 	client   *stream
 	server   *stream       // nil before dialing
 	route    routing.Route // of server
@@ -81,6 +82,7 @@ func (r *Relay) begin(c *connection) {
 	p := c.port
 	p.failure, p.retryAt, p.stalls = nil, 0, 0
 	p.stats.Waited += r.now - c.arrived
+	r.machine.Serves(p.Name)
 	if c.route.Target == routing.App {
 		p.stats.ReachedApp++
 	} else {

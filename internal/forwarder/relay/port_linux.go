@@ -53,6 +53,7 @@ type listener struct {
 	socket
 	port     *port
 	forPeers bool
+	atApp    bool // it listens at the app's own number
 }
 
 // accept accepts a batch of connections, and reports whether more may wait.
@@ -86,7 +87,7 @@ func (r *Relay) admit(l listener, s socket) {
 		r.warn("connection refused", l.port, errLimit)
 		return
 	}
-	c := &connection{port: l.port, fromPeer: l.forPeers, client: &stream{socket: s}, arrived: r.now}
+	c := &connection{port: l.port, fromPeer: l.forPeers, atApp: l.atApp, client: &stream{socket: s}, arrived: r.now}
 	r.connections++
 	if l.forPeers {
 		r.enter(c, introducing)

@@ -13,6 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 	"github.com/podlease/podlease/internal/forwarder/routing"
+	"github.com/podlease/podlease/internal/forwarder/spec"
 )
 
 const (
@@ -33,6 +34,7 @@ type Relay struct {
 	cfg       Config
 	log       logr.Logger
 	orders    protocol.Mailbox[protocol.Order]
+	served    chan string // see Serves
 	poller    *poller
 	killTimer *killTimer
 	dialer    dialer
@@ -61,7 +63,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 	r := &Relay{
 		Reports: protocol.NewMailbox[protocol.Report](), orders: protocol.NewMailbox[protocol.Order](),
 		cfg: cfg, log: log, buffers: newBuffers(), machine: routing.New(cfg.PodIP, cfg.MaxWait),
-		stoppedAt: routing.Never,
+		stoppedAt: routing.Never, served: make(chan string, spec.MaxPorts),
 	}
 	var err error
 	if r.poller, err = newPoller(); err != nil {
@@ -74,7 +76,8 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 		p, s := &port{Port: declared, stats: protocol.PortStats{Name: declared.Name}}, socket(firstListener+2*i)
 		r.ports = append(r.ports, p)
 		r.addSharedPorts(p)
-		if err := errors.Join(r.listen(listener{s, p, false}), r.listen(listener{s + 1, p, true})); err != nil {
+		clients, peers := listener{socket: s, port: p}, listener{socket: s + 1, port: p, forPeers: true}
+		if err := errors.Join(r.listen(clients), r.listen(peers)); err != nil {
 			return nil, fmt.Errorf("listen for port %s: %w", p.Name, err)
 		}
 	}
@@ -96,6 +99,15 @@ func (r *Relay) Follow(order protocol.Order) {
 	r.poller.wake()
 }
 
+// Serves tells Run that another Pod's app accepts connections at this port. Any goroutine may call it.
+func (r *Relay) Serves(port string) {
+	select {
+	case r.served <- port:
+		r.poller.wake()
+	default: // Run has ended
+	}
+}
+
 // Run forwards connections. When ctx ends, it stops listening. It returns when all connections have
 // ended.
 func (r *Relay) Run(ctx context.Context) error {
@@ -106,6 +118,9 @@ func (r *Relay) Run(ctx context.Context) error {
 			return err
 		}
 		r.now = boottime.Now()
+		for len(r.served) > 0 {
+			r.machine.Serves(<-r.served)
+		}
 		ordered := r.applyOrder()
 		if err := r.decide(); err != nil {
 			return err

@@ -15,12 +15,16 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/spec"
 )
 
-// This file listens at the app's own ports while no command runs (rule 27 of docs/architecture.md).
-// Only the worker has these sockets, so the kill timer also frees the ports of a frozen forwarder.
+// This file listens at the app's own ports while no command needs them (rule 27 of
+// docs/architecture.md). Only the worker has these sockets, so the kill timer also frees the ports of
+// a frozen forwarder.
 
 const (
 	// shareRetry is the time between two attempts to listen.
 	shareRetry = 100 * time.Millisecond
+	// stoppingRetry replaces it while the command stops. The Pod refuses clients for this long after
+	// the app has closed its listener.
+	stoppingRetry = 10 * time.Millisecond
 	// inUsePatience is how long a port may be in use without a warning. A killed command needs a moment
 	// to end.
 	inUsePatience = 3 * time.Second
@@ -32,6 +36,7 @@ type sharedPort struct {
 	address netip.AddrPort
 	marker  *net.UnixConn // see spec.MarkerSocket; nil unless the relay listens
 
+	avoided               bool // the relay has reset its connections here, after a failed start
 	failingSince, retryAt time.Duration
 	fault                 string // see protocol.Report.ShareFault
 }
@@ -42,25 +47,48 @@ func (r *Relay) addSharedPorts(p *port) {
 		address := netip.AddrPortFrom(ip, p.App)
 		known := slices.ContainsFunc(r.shared, func(s *sharedPort) bool { return s.address == address })
 		if !known && slices.Contains(r.cfg.SharedPorts, p.Name) {
-			r.shared = append(r.shared, &sharedPort{listener: listener{port: p}, address: address})
+			r.shared = append(r.shared, &sharedPort{listener: listener{port: p, atApp: true}, address: address})
 		}
 	}
 }
 
-func (r *Relay) atAppPorts() bool { return r.mayShare && !r.stopped() }
+func (r *Relay) shares(s *sharedPort) bool {
+	return r.mayShare && !r.stopped() && !r.machine.Avoids(s.port.Name)
+}
 
 // leaveAppPorts comes before each dial and each report. So the relay never dials itself, and a
-// report confirms that the ports are free. Accepted connections stay.
+// report confirms that the ports are free. Accepted connections stay, unless a start has failed.
 func (r *Relay) leaveAppPorts() {
-	if r.atAppPorts() {
-		return
-	}
 	for _, s := range r.shared {
-		if s.marker != nil {
-			r.closeListener(s.listener)
-			_ = s.marker.Close()
+		if !r.shares(s) {
+			if s.marker != nil {
+				r.closeListener(s.listener)
+				_ = s.marker.Close()
+			}
+			s.marker, s.failingSince, s.retryAt = nil, 0, 0
 		}
-		s.marker, s.failingSince, s.retryAt = nil, 0, 0
+	}
+	for _, s := range r.shared { // all listeners of a number are closed by now
+		avoids := r.machine.Avoids(s.port.Name)
+		if avoids && !s.avoided {
+			r.resetClients(s)
+		}
+		s.avoided = avoids
+	}
+}
+
+// resetClients frees the app's number at once, because a reset leaves no socket in TIME_WAIT.
+func (r *Relay) resetClients(s *sharedPort) {
+	before := r.connections
+	for c := range s.port.each(queued, dialing, open, failing) {
+		if c.atApp {
+			r.close(c)
+		}
+	}
+	if r.connections < before {
+		r.setFault(s, fmt.Sprintf("this standby refuses clients at port %d until an app is ready: "+
+			"the command has failed to start while clients waited there: "+
+			"if its address was in use, let it set SO_REUSEADDR, or use the targetPort %q", s.port.App, s.port.Name))
 	}
 }
 
@@ -68,7 +96,7 @@ func (r *Relay) leaveAppPorts() {
 func (r *Relay) nextShare() time.Duration {
 	next := routing.Never
 	for _, s := range r.shared {
-		if r.atAppPorts() && s.marker == nil {
+		if r.shares(s) && s.marker == nil {
 			next = min(next, s.retryAt)
 		}
 	}
@@ -77,7 +105,7 @@ func (r *Relay) nextShare() time.Duration {
 
 func (r *Relay) sharePorts(ctx context.Context) {
 	for _, s := range r.shared {
-		if !r.atAppPorts() || s.marker != nil || r.now < s.retryAt {
+		if !r.shares(s) || s.marker != nil || r.now < s.retryAt {
 			continue
 		}
 		if err := r.share(ctx, s); err != nil {
@@ -116,7 +144,12 @@ func listenSocket(ctx context.Context, address netip.AddrPort) (socket, error) {
 }
 
 func (r *Relay) shareFailed(s *sharedPort, err error) {
-	if s.retryAt = r.now + shareRetry; s.failingSince == 0 {
+	if r.order.Stopping && errors.Is(err, unix.EADDRINUSE) { // the app still listens
+		s.retryAt = r.now + stoppingRetry
+		return
+	}
+	s.retryAt = r.now + shareRetry
+	if s.failingSince == 0 {
 		s.failingSince = r.now
 	}
 	cure := fmt.Sprintf("use the targetPort %q", s.port.Name)
@@ -128,9 +161,13 @@ func (r *Relay) shareFailed(s *sharedPort, err error) {
 	case errors.Is(err, unix.EADDRINUSE) && r.now < s.failingSince+inUsePatience:
 		return
 	case errors.Is(err, unix.EADDRINUSE):
-		cure = "only the app may listen there, and it must set SO_REUSEADDR; or " + cure
+		cure = "list the port on the container that listens there, and let the app set SO_REUSEADDR; or " + cure
 	}
-	if fault := fmt.Sprintf("this standby refuses clients at port %d: %v: %s", s.port.App, err, cure); fault != s.fault {
+	r.setFault(s, fmt.Sprintf("this standby refuses clients at port %d: %v: %s", s.port.App, err, cure))
+}
+
+func (r *Relay) setFault(s *sharedPort, fault string) {
+	if fault != s.fault {
 		s.fault = fault
 		r.log.Error(nil, fault)
 	}

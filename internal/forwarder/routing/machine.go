@@ -67,7 +67,7 @@ type Machine struct {
 	maxWait time.Duration
 
 	permit             protocol.Permit // the last one
-	withdrawn, standby bool            // the last order had no permit; its Standby
+	withdrawn          bool            // the last order had no permit
 	began, activeUntil time.Duration   // the term
 	hurried            bool            // a new connection cannot wait for the permit's WarmAt
 	overdueAt          time.Duration   // a new connection has waited long enough for the open ones
@@ -75,16 +75,19 @@ type Machine struct {
 	holder     protocol.Holder
 	fromNotice bool // holder is from a notice, and stays until the sidecar knows one
 	orderedAt  time.Duration
+
+	ports  protocol.AppPorts // of the last order
+	served map[string]bool   // the ports at which an app has accepted a connection since the term began
 }
 
 // New returns the machine of the Pod with this address. A new connection waits at most for maxWait.
 func New(podIP netip.Addr, maxWait time.Duration) *Machine {
-	return &Machine{podIP: podIP, maxWait: maxWait, overdueAt: Never}
+	return &Machine{podIP: podIP, maxWait: maxWait, overdueAt: Never, served: map[string]bool{}}
 }
 
 // Apply records an order.
 func (m *Machine) Apply(now time.Duration, order protocol.Order) {
-	m.orderedAt, m.standby = now, order.Standby
+	m.orderedAt, m.ports = now, order.AppPorts
 	if !m.fromNotice || order.Permit.Term != "" || MayDial(m.podIP, order.Holder.IP) {
 		m.holder, m.fromNotice = order.Holder, false
 	}
@@ -95,6 +98,7 @@ func (m *Machine) Apply(now time.Duration, order protocol.Order) {
 	}
 	if p.Term != m.permit.Term {
 		m.began, m.overdueAt, m.hurried = now, Never, false
+		clear(m.served)
 	}
 	if p.Stage == protocol.Finishing {
 		m.activeUntil = min(m.activeUntil, now)
@@ -165,12 +169,6 @@ func (m *Machine) Decide(now time.Duration) Decision {
 		d.Route = Route{StoppingApp, m.podIP, m.permit.Term}
 	}
 	return d
-}
-
-// AtAppPorts reports whether the forwarder listens at the app's own ports (rule 27). A frozen sidecar
-// sends no order, but its command is dead when the permit has expired and another Pod has the term.
-func (m *Machine) AtAppPorts(now time.Duration) bool {
-	return m.standby || !m.withdrawn && now >= m.permit.Deadline && MayDial(m.podIP, m.holder.IP)
 }
 
 // MayDial reports whether another Pod can have this address. Loopback leads to the Pod's private

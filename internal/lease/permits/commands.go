@@ -44,6 +44,10 @@ type permit struct {
 
 	until   time.Duration // the command is dead by then, unless it asks again
 	stopped bool
+
+	// term is the active term in the last reply for this start. termBefore is that of the start before,
+	// until the first reply.
+	term, termBefore string
 }
 
 func (p permit) acts(now time.Duration) bool { return !p.stopped && now < p.until }
@@ -64,6 +68,19 @@ func (c *Commands) Grant(now time.Duration, s Start) bool {
 		p.until = now + Patience(c.TTL)
 	}
 	return p != nil
+}
+
+// Replied records the term that a reply to this start has called active, or an empty one. It reports
+// a restart: the start before has ended although each reply has called the same term active.
+func (c *Commands) Replied(s Start, activeTerm string) (restart bool) {
+	i := slices.IndexFunc(c.permits, func(p permit) bool { return p.Start == s })
+	if i < 0 {
+		return false
+	}
+	p := &c.permits[i]
+	restart = activeTerm != "" && activeTerm == p.termBefore
+	p.term, p.termBefore = activeTerm, ""
+	return restart
 }
 
 // Confirm records that all processes of a start are gone, or that none will begin.
@@ -91,7 +108,7 @@ func (c *Commands) permitOf(now time.Duration, s Start) *permit {
 	case i < 0:
 		i, c.permits = len(c.permits), append(c.permits, permit{Start: s})
 	case c.permits[i].Number < s.Number:
-		c.permits[i] = permit{Start: s}
+		c.permits[i] = permit{Start: s, termBefore: c.permits[i].term}
 	}
 	return &c.permits[i]
 }

@@ -55,3 +55,27 @@ func TestPermitsAreBoundedAndNoneIsForgotten(t *testing.T) {
 		t.Error("a stopped command still takes room")
 	}
 }
+
+func TestOnlyANewStartInAnUnbrokenTermIsARestart(t *testing.T) {
+	for name, tt := range map[string]struct {
+		before []string // the terms in the replies to the first start
+		want   bool
+	}{
+		"the permit has expired": {[]string{"term", "term"}, true},
+		"a drain and a resume":   {[]string{"term", ""}, false},
+		"a new term":             {[]string{"earlier"}, false},
+	} {
+		c := permits.Commands{TTL: 10 * s}
+		c.Grant(s, first)
+		for _, term := range tt.before {
+			if c.Replied(first, term) {
+				t.Errorf("%s: the first start is a restart", name)
+			}
+		}
+		c.Confirm(s, first)
+		c.Grant(s, second)
+		if got, again := c.Replied(second, "term"), c.Replied(second, "term"); got != tt.want || again {
+			t.Errorf("%s: restart %t and then %t, want %t once", name, got, again, tt.want)
+		}
+	}
+}

@@ -15,7 +15,7 @@ type appPorts struct {
 
 func (a *appPorts) ordered(o protocol.Order, s state) {
 	switch {
-	case o.Standby:
+	case o.Standby, o.Stopping && !s.Active(): // after a drain, the same term may resume
 		*a = appPorts{shares: a.shares}
 	case s.Active() && s.Term != a.term:
 		*a = appPorts{shares: a.shares, term: s.Term, order: o.Number}

@@ -76,6 +76,12 @@ func (f *Forwarder) Ready(term string, delay time.Duration) {
 	f.change(func() { f.permits.Ready(term, boottime.Now()+delay) })
 }
 
+// CommandFailed keeps the forwarder from the app's ports until an app is ready, if this one never was.
+func (f *Forwarder) CommandFailed() { f.change(f.permits.CommandFailed) }
+
+// LeavePorts says whether the forwarder must leave the app's ports to the Pod's other containers.
+func (f *Forwarder) LeavePorts(leave bool) { f.change(func() { f.permits.LeavePorts(leave) }) }
+
 // Passing implements election.Forwarder.
 func (f *Forwarder) Passing() bool {
 	f.mu.Lock()

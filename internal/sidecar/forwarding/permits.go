@@ -38,7 +38,10 @@ type Permits struct {
 	heldTerm  string        // the term in which new connections wait, or empty
 	heldUntil time.Duration
 
-	ports appPorts
+	ports        appPorts
+	lastTerm     string // the last term in which the candidate has been active
+	failedTerm   string // the last term whose command has failed before it passed a probe
+	leftToOthers bool   // see protocol.AppPorts
 
 	commandTerm string        // the last term in which a command ran
 	orderAt     time.Duration // when the next order is due
@@ -115,6 +118,9 @@ func (p *Permits) state(f Facts) state {
 	if f.HasCommand {
 		p.commandTerm = f.Term
 	}
+	if f.Active() {
+		p.lastTerm = f.Term
+	}
 	s := state{
 		Leadership: f.Leadership, toldToStop: f.Term == p.commandTerm || f.Ending.Deleted() && (f.Draining || p.stepsDown),
 		awaitsPorts: f.Active() && !p.PortsFree(f.Term),
@@ -126,6 +132,27 @@ func (p *Permits) state(f Facts) state {
 
 // PortsFree reports whether the command of this term can listen at its ports (rule 27).
 func (p *Permits) PortsFree(term string) bool { return p.ports.free(term) }
+
+// CommandFailed records that the command of the last term has exited with an error.
+func (p *Permits) CommandFailed() {
+	if !p.probed || p.readyTerm != p.lastTerm {
+		p.failedTerm = p.lastTerm
+	}
+}
+
+// LeavePorts says whether the forwarder must leave the app's ports to the Pod's other containers.
+func (p *Permits) LeavePorts(leave bool) { p.leftToOthers = leave }
+
+// appPorts lets the forwarder take the ports from a command only if this is its last start in the
+// term: a reload or a restart needs them again. The caller has called endHold.
+func (p *Permits) appPorts(s state) protocol.AppPorts {
+	inLastTerm := func(term string) bool { return term != "" && term == p.lastTerm }
+	ends := !s.Active() || p.stage(s) == protocol.Exiting
+	return protocol.AppPorts{
+		Standby: s.standby, Stopping: !s.standby && ends && inLastTerm(p.heldTerm),
+		Failed: inLastTerm(p.failedTerm), LeftToOthers: p.leftToOthers,
+	}
+}
 
 // Ready lets new connections reach the app for the rest of this term. They prefer to wait until warmAt.
 func (p *Permits) Ready(term string, warmAt time.Duration) { p.readyTerm, p.warmAt = term, warmAt }
@@ -146,7 +173,7 @@ type state struct {
 	// awaitsPorts delays the permit until the forwarder has left the app's ports. So the candidate need
 	// not wait for a deadline if the forwarder is frozen.
 	awaitsPorts bool
-	standby     bool // see protocol.Order
+	standby     bool // see protocol.AppPorts
 	appCloses   bool // see protocol.Permit
 }
 
@@ -159,9 +186,9 @@ func (s state) term() string {
 }
 
 // endHold ends a hold whose time has passed. An app may outlive its signal, as a JVM outlives
-// SIGQUIT, so a hold lasts for the rest of the term only if the Pod is about to end.
+// SIGQUIT, so a hold lasts longer only if the term or the Pod is about to end.
 func (p *Permits) endHold(now time.Duration, s state) {
-	if now >= p.heldUntil && !s.Ending.Deleted() {
+	if now >= p.heldUntil && s.Active() && !s.Ending.Deleted() {
 		p.heldTerm = ""
 	}
 }
@@ -186,7 +213,7 @@ func (p *Permits) stage(s state) protocol.Stage {
 func (p *Permits) changed(now time.Duration, s state) bool {
 	p.endHold(now, s)
 	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s) ||
-		p.sent.Permit.AppCloses != s.appCloses || p.sent.Standby != s.standby ||
+		p.sent.Permit.AppCloses != s.appCloses || p.sent.AppPorts != p.appPorts(s) ||
 		s.awaitsPorts && p.ports.term != s.Term
 }
 
@@ -211,7 +238,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 		return p.sent
 	}
 	p.sent = protocol.Order{
-		Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace, Standby: s.standby,
+		Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace, AppPorts: p.appPorts(s),
 	}
 	if p.ports.ordered(p.sent, s); term == "" {
 		return p.sent

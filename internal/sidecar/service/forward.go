@@ -24,6 +24,7 @@ func (s *sidecar) listenForForwarder(ctx context.Context) (err error) {
 		HasCommand: s.command.Live, StepsDown: s.opt.OnRetire != config.OnRetireStay, Probed: s.opt.AppProbe != nil,
 		OnEvent: s.event,
 	})
+	s.command.OnFailed = s.forwarder.CommandFailed
 	s.metrics.WatchForwarder(s.forwarder.Report)
 	return nil
 }
@@ -34,7 +35,7 @@ func (s *sidecar) forwarding() *standing.Forwarding {
 	}
 	return &standing.Forwarding{
 		StepsDown: s.opt.OnRetire != config.OnRetireStay, WhenReady: s.opt.OnRetire == config.OnRetireWhenReady,
-		OnReady: s.forwarder.Ready,
+		OnReady: s.forwarder.Ready, LeavePorts: s.forwarder.LeavePorts,
 	}
 }
 

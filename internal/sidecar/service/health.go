@@ -8,7 +8,6 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/podinfo"
 	"github.com/podlease/podlease/internal/sidecar/standing"
 	"github.com/podlease/podlease/internal/sidecar/workload"
-	"github.com/podlease/podlease/pkg/election"
 )
 
 // newApp returns nil without --app-health.
@@ -48,10 +47,7 @@ func (s *sidecar) newStanding() *standing.Driver {
 			return p, changed
 		},
 		Forwarding: s.forwarding(), Relief: s.relief(), OnApp: s.kubernetes.setApp, Log: s.log,
-		OnEvent: func(e election.Event) {
-			s.log.Info("event", "lock", s.opt.Lease.Lock, "kind", string(e.Kind), "token", e.FencingToken, "message", e.Message)
-			s.event(e)
-		},
+		OnEvent: s.logEvent,
 	}
 	if cfg.Probe != nil && cfg.Probe.URL != "" {
 		cfg.Check = s.opt.AppTarget.Check

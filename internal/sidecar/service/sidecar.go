@@ -54,6 +54,7 @@ func Run(ctx context.Context, opt *config.Config, build statusapi.Build, stderr 
 		opt: opt, log: log, command: workload.NewCommand(opt.Lease.TTL),
 		metrics: statusapi.NewMetrics(build), detector: newLossDetector(opt.Lease.StopBudget),
 	}
+	s.command.OnEvent = s.logEvent
 	s.metrics.CountDroppedLines(stderr.Dropped)
 	for _, step := range []func(context.Context) error{
 		s.installExec, s.listen, s.openNodes, s.listenForForwarder, s.makeCandidate,
@@ -137,6 +138,12 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 func (s *sidecar) event(e election.Event) {
 	s.kubernetes.record(e)
 	s.detector.event(e)
+}
+
+// logEvent is event for the parts that do not log their events themselves.
+func (s *sidecar) logEvent(e election.Event) {
+	s.log.Info("event", "lock", s.opt.Lease.Lock, "kind", string(e.Kind), "token", e.FencingToken, "message", e.Message)
+	s.event(e)
 }
 
 func (s *sidecar) logStart(version string) {

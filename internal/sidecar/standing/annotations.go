@@ -2,6 +2,7 @@ package standing
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"strconv"
 
@@ -19,6 +20,7 @@ type orders struct {
 	priority, limit          int    // the user's, and the controller's
 	stepDown, turn           string // each new value counts once
 	unready                  string // the containers that the kubelet calls unready
+	othersUnready            bool   // one of them is not the app's
 	relieve                  string // the name of a holder's Pod that Kubernetes has given up
 	changes                  int    // how often the kubelet has shown other annotations
 	last                     map[string]string
@@ -39,6 +41,7 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	}
 	o.copy = a[annotations.Copy] != annotations.CopyContend && (o.stripped || a[annotations.Copy] != "")
 	o.stepDown, o.turn, o.unready = a[annotations.StepDown], a[annotations.Turn], a[annotations.Unready]
+	o.othersUnready = o.unready != "" && o.unready != appContainer(a)
 	o.lockPaused, o.conflict = a[annotations.LockPaused] != "", a[annotations.Conflict] != ""
 	switch value := a[annotations.Paused]; value {
 	case "", annotations.False, annotations.True:
@@ -58,4 +61,13 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	for _, warning := range timing.Priority(n).Warnings() {
 		warn("warning", annotations.Priority, warning)
 	}
+}
+
+// appContainer returns the name that the webhook has recorded, or an empty string.
+func appContainer(a map[string]string) string {
+	var status struct {
+		App string `json:"app"`
+	}
+	_ = json.Unmarshal([]byte(a[annotations.Status]), &status)
+	return status.App
 }

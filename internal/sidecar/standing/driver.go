@@ -184,6 +184,9 @@ func (d *Driver) apply(s standing) {
 	if s.tolerate != before.tolerate {
 		d.cfg.Required.Tolerate(s.tolerate)
 	}
+	if s.leavePorts != before.leavePorts {
+		d.cfg.Forwarding.LeavePorts(s.leavePorts)
+	}
 	if s.pause != before.pause {
 		d.cfg.Log.Info("pause changed", "from", before.pause, "to", s.pause)
 		c.Suspend(string(s.pause))

@@ -10,6 +10,8 @@ type Forwarding struct {
 	// OnReady gets each term in which the app has passed its probe, and what is left of the probe's
 	// initial delay. It must not block.
 	OnReady func(term string, delay time.Duration)
+	// LeavePorts gets whether another container may need the app's ports. It must not block.
+	LeavePorts func(leave bool)
 }
 
 // advise lets each standby offer, also one without a probe, and lets a Pod that leaves ask for offers.

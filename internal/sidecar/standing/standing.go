@@ -2,8 +2,8 @@
 // whether it steps down. It follows the Pod's annotations and the readiness of the app.
 //
 // standing.go has the decision, readiness.go its part that depends on the app, relief.go the part
-// for a holder without a kubelet, and driver.go the input and output. Mutual exclusion does not
-// depend on this package.
+// for a holder without a kubelet, ports.go the part for the forwarder's ports, and driver.go the
+// input and output. Mutual exclusion does not depend on this package.
 package standing
 
 import (
@@ -37,6 +37,8 @@ type standing struct {
 	rank  int // the priority that applies, from -200 to 0
 	advice
 	relief reliefAdvice
+	// leavePorts makes the forwarder leave the app's ports to another container.
+	leavePorts bool
 }
 
 // pause says who has paused the candidate. Its text is the reason that people read. The candidate
@@ -73,6 +75,7 @@ type machine struct {
 	forwarding  *Forwarding
 	readiness   readiness
 	relief      relief
+	others      otherContainers
 	last        facts
 	preferUntil time.Duration // the end of the preference from podlease step-down --to
 }
@@ -83,6 +86,7 @@ func (m *machine) decide(now time.Duration, f facts) (s standing) {
 	s.advice = m.forwarding.advise(m.readiness.advise(now, f), f, m.readiness.ranked)
 	s.relief = m.relief.advise(now, f)
 	s.yield = s.yield || s.relief.yield
+	s.leavePorts = m.forwarding != nil && m.others.mayNeedPorts(now, f.pod.othersUnready)
 
 	switch { // May the candidate contend?
 	case f.pod.copy:

@@ -63,6 +63,7 @@ func (c *Control) answerPermit(w http.ResponseWriter, r *http.Request, commands 
 			return
 		}
 	}
+	commands.Replied(startOf(r), l)
 	writeLeadership(w, http.StatusAccepted, l)
 }
 
@@ -142,6 +143,9 @@ func (c *Control) commandEnded(w http.ResponseWriter, r *http.Request, verbs Ver
 		text := fmt.Sprintf("query %q is not allowed: want failed=true or failed=false", r.URL.RawQuery)
 		writeProblem(w, http.StatusBadRequest, text)
 		return
+	}
+	if failed { // before the term ends, so that the forwarder does not take the app's ports
+		commands.Failed()
 	}
 	c.answer(w, c.reportEnd(r, commands, func(othersRun bool) error { return verbs.CommandEnded(failed, othersRun) }))
 }

@@ -60,6 +60,12 @@ func (v *verbs) Connect(string) (func(), bool) {
 // Alive implements statusapi.Commands.
 func (v *verbs) Alive(string) {}
 
+// Replied implements statusapi.Commands.
+func (*verbs) Replied(permits.Start, election.Leadership) {}
+
+// Failed implements statusapi.Commands.
+func (*verbs) Failed() {}
+
 // Probed implements statusapi.Commands.
 func (v *verbs) Probed(r probe.Result) { v.calls = append(v.calls, fmt.Sprint(r)) }
 

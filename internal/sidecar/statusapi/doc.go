@@ -52,6 +52,10 @@ type Commands interface { //nolint:interfacebloat // all that podlease exec repo
 	Alive(id string)
 	// Grant records that a command lives or is about to start. It returns false if too many do.
 	Grant(start permits.Start) bool
+	// Replied gets the reply to each Grant.
+	Replied(start permits.Start, l election.Leadership)
+	// Failed records that a command has exited with an error.
+	Failed()
 	// Confirm records that all processes of that command are gone.
 	Confirm(start permits.Start)
 	// Hold is like Connect, but adds a running command of a program that knows no permits.

@@ -21,6 +21,9 @@ const (
 	containerCheckInterval = 10 * time.Millisecond
 )
 
+// CommandRestarted is the event of a command that podlease exec has stopped and started within one term.
+const CommandRestarted election.EventKind = "CommandRestarted"
+
 // Command is an app that runs under podlease exec. The candidate may contend only while a podlease
 // exec is connected. It connects after it has found the app's program.
 type Command struct {
@@ -28,6 +31,9 @@ type Command struct {
 	Probes *Probes
 	// OnStarting and OnStopping do the work of Starting and Stopping. They are nil without a forwarder.
 	OnStarting, OnStopping func(ctx context.Context, term string) error
+	// OnFailed gets each call of Failed, and OnEvent each event. They may be nil, and must not block.
+	OnFailed func()
+	OnEvent  func(election.Event)
 
 	mu       sync.Mutex
 	commands permits.Commands
@@ -86,6 +92,27 @@ func containerEnds(id string) bool {
 // Grant implements statusapi.Commands.
 func (c *Command) Grant(s permits.Start) bool {
 	return c.ask(func(now time.Duration) bool { return c.commands.Grant(now, s) })
+}
+
+// Replied implements statusapi.Commands.
+func (c *Command) Replied(s permits.Start, l election.Leadership) {
+	var term string
+	if l.Active() {
+		term = l.Term
+	}
+	restart := c.ask(func(time.Duration) bool { return c.commands.Replied(s, term) })
+	if restart && c.OnEvent != nil {
+		c.OnEvent(election.Event{Kind: CommandRestarted, FencingToken: l.FencingToken,
+			Message: "podlease exec has restarted the command, because it could not renew its permit in time: " +
+				"the command probably uses up its container's CPU limit: raise that limit, or the TTL"})
+	}
+}
+
+// Failed implements statusapi.Commands.
+func (c *Command) Failed() {
+	if c.OnFailed != nil {
+		c.OnFailed()
+	}
 }
 
 // Confirm implements statusapi.Commands.
