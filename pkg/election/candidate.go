@@ -147,6 +147,7 @@ type Candidate struct {
 	lockCtx   context.Context    // ends when the candidate stops contending, or stops renewing its lease
 	leaveLock context.CancelFunc // ends lockCtx
 	watchdog  *time.Timer        // ends lockCtx if the loop hangs for a TTL
+	leads     bool               // Lead runs the candidate, so the machine sees when the work has stopped
 	abandoned bool               // the Locker closed while the workload may run, so the lease must expire
 	restart   error              // why the process must exit; nil before
 	probeAt   time.Duration      // the loop sends no probe before this time
@@ -266,7 +267,7 @@ func (c *Candidate) run(ctx context.Context) error {
 			c.step(candidate.Event{Kind: candidate.Shutdown})
 		case <-lockerClosed:
 			if lockerClosed = nil; ctx.Err() == nil {
-				c.abandoned, failure = true, fmt.Errorf("lock %q: %w", c.cfg.Lock, redlock.ErrClosed)
+				c.abandoned, failure = !c.leads, fmt.Errorf("lock %q: %w", c.cfg.Lock, redlock.ErrClosed)
 				c.step(candidate.Event{Kind: candidate.Shutdown})
 			}
 		case <-c.wake:

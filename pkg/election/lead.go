@@ -21,11 +21,14 @@ var ErrInactive = errors.New("no longer active")
 //
 // If work returns nil or the context's error after its context has ended, Lead waits for the next
 // term. Otherwise Lead ends the candidate and returns the result of work. If the candidate ends
-// first, Lead returns what Run returns.
+// first, Lead returns what Run returns. If the Locker closes, work has the stop budget to return,
+// and the candidate then releases its lease.
 func (c *Candidate) Lead(ctx context.Context, work func(context.Context, Leadership) error) (err error) {
 	if err := c.begin(); err != nil {
 		return err
 	}
+	defer c.locker.DelayClose()()
+	c.leads = true
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {

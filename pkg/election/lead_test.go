@@ -199,3 +199,24 @@ func TestRunEndsWhenItsLockerCloses(t *testing.T) {
 		w.run("next").wantStandby("held by leader") // Close releases no lease
 	})
 }
+
+func TestLeadReleasesAfterCloseWhenItsFunctionHasReturned(t *testing.T) {
+	bubble(t, func(w *world) {
+		c, locker := w.idle()
+		time.AfterFunc(time.Second, locker.Close)
+		err := c.Lead(w.t.Context(), func(ctx context.Context, _ election.Leadership) error {
+			<-ctx.Done()
+			w.run("early").wantStandby("held by leader")
+			return nil
+		})
+		if !errors.Is(err, redlock.ErrClosed) {
+			w.t.Errorf("error %v, want ErrClosed", err)
+		}
+		time.Sleep(100 * time.Millisecond)
+		_, next := w.idle()
+		_, err = next.TryAcquire(w.t.Context(), "orders")
+		if held, ok := errors.AsType[*redlock.HeldError](err); !ok || held.Holder != "early" {
+			w.t.Errorf("error %v, want that the standby holds the lease", err)
+		}
+	})
+}

@@ -12,11 +12,12 @@ import (
 //
 // The context of work ends with ctx, when the lease is lost, and when the Locker closes. In the
 // last two cases, context.Cause wraps [ErrLost] or [ErrClosed], and so does the error of Do, even
-// if work returns nil. After a loss, work has the stop budget to return.
+// if work returns nil. In both cases, work has the stop budget to return.
 //
 // A release that fails is not an error, because the work is done. The Locker repeats it until the
 // lease has expired. The lock is not reentrant: work must not wait for the same lock.
 func (l *Locker) Do(ctx context.Context, lock string, work func(context.Context, *Lease) error) error {
+	defer l.DelayClose()()
 	lease, err := l.Acquire(ctx, lock)
 	if err != nil {
 		return err

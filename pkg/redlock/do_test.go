@@ -88,3 +88,38 @@ func TestDoReturnsAWaitErrorIfItsContextEndsAsTheLeaseArrives(t *testing.T) {
 		w.wantAvailable()
 	})
 }
+
+func TestDoReleasesAfterCloseWhenItsFunctionHasReturned(t *testing.T) {
+	for _, stopping := range []time.Duration{0, stopBudget / 2, 2 * stopBudget} {
+		bubble(t, 3, func(w *world) {
+			a := w.client("a")
+			go func() {
+				_ = a.Do(w.t.Context(), "orders", func(ctx context.Context, _ *redlock.Lease) error {
+					<-ctx.Done()
+					time.Sleep(stopping)
+					return nil
+				})
+			}()
+			time.Sleep(time.Second)
+			began := time.Now()
+			var closing time.Duration
+			closed := make(chan struct{})
+			go func() {
+				defer close(closed)
+				a.Close()
+				closing = time.Since(began)
+			}()
+			if _, err := w.client("b").Acquire(w.within(ttl), "orders"); err != nil {
+				w.t.Fatal(err)
+			}
+			const slack = 100 * time.Millisecond
+			if took := time.Since(began); took < stopping || took > stopping+slack {
+				w.t.Errorf("b acquired the lease after %v, want right after the function's %v", took, stopping)
+			}
+			<-closed
+			if want := min(stopping, stopBudget); closing < want || closing > want+slack {
+				w.t.Errorf("Close took %v, want %v", closing, want)
+			}
+		})
+	}
+}

@@ -3,7 +3,6 @@ package redlock
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
@@ -90,11 +89,14 @@ type Locker struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 
+	nodesClosed sync.Once
+
 	mu        sync.Mutex // guards everything below, and all contenders
 	servers   servers
-	outboxes  []outbox // by node
-	open      int      // requests and subscriptions that Close waits for
-	idle      sync.Cond
+	outboxes  []outbox          // by node
+	open      int               // requests and subscriptions that Close waits for
+	working   int               // calls of DelayClose whose work has not ended
+	idle      sync.Cond         // signals that open or working has become 0
 	queues    map[string]*queue // by lock
 	admission admission
 	released  lastRelease
@@ -184,31 +186,6 @@ func (l *Locker) Size() int { return len(l.nodes) }
 
 // Node returns node i, from 0 to Size-1, for requests about keys that no lock uses.
 func (l *Locker) Node(i int) Node { return l.nodes[i] }
-
-// Close ends renewals, subscriptions, repeated releases and all waiting calls. It returns when no
-// request is under way. It does not release leases, and closes the nodes only with CloseNodes.
-func (l *Locker) Close() {
-	l.cancel()
-	l.mu.Lock()
-	for _, q := range l.queues {
-		q.announce()
-	}
-	l.mu.Unlock()
-	l.writeAll()
-	l.mu.Lock()
-	for l.open > 0 {
-		l.idle.Wait()
-	}
-	l.mu.Unlock()
-	for _, node := range l.nodes {
-		if closer, ok := node.(io.Closer); ok && l.opt.CloseNodes {
-			_ = closer.Close() // no request is under way, so nothing can be lost
-		}
-	}
-}
-
-// Closed returns a channel that is closed when Close begins.
-func (l *Locker) Closed() <-chan struct{} { return l.ctx.Done() }
 
 func (l *Locker) keys(lock string) Keys {
 	p := l.opt.KeyPrefix + lock
