@@ -1,6 +1,7 @@
 package election
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -117,10 +118,17 @@ func (w *nodeWatch) stallEvent(now time.Duration) []Event {
 // checkEligible returns an error if too many nodes are ineligible for a quorum.
 func checkEligible(nodes []redlock.NodeStatus) error {
 	var why []string
+	given := map[string]bool{"": true}
 	for _, n := range nodes {
-		if n.Unfit != "" {
-			why = append(why, n.Name+": "+n.Unfit)
+		if n.Unfit == "" {
+			continue
 		}
+		text := n.Name + ": " + n.Unfit
+		if failure, ok := errors.AsType[*redlock.NodeError](n.Err); ok && !given[failure.Hint] {
+			given[failure.Hint] = true
+			text += " (" + failure.Hint + ")"
+		}
+		why = append(why, text)
 	}
 	if len(nodes)-len(why) >= redlock.Quorum(len(nodes)) {
 		return nil

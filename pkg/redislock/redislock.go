@@ -46,7 +46,8 @@ func Open(addresses []string, opt redlock.Options) (*redlock.Locker, error) {
 //
 // The Locker makes its own connections with each client's address, dialer, TLS, database and
 // credentials. Retries, hooks, OnConnect, the pool, and the timeouts of reads and writes do not
-// apply. The Locker neither changes nor closes the clients.
+// apply. The Locker neither changes nor closes the clients. A client with OnConnect causes a warning
+// in [log/slog.Default], as does a server that has a replica or is ineligible.
 func OpenClients[C redis.UniversalClient](clients []C, opt redlock.Options) (*redlock.Locker, error) {
 	configs := make([]redisnode.Config, len(clients))
 	for i, client := range clients {

@@ -32,7 +32,7 @@ func (a *admission) leave(q *queue) {
 func (a *admission) view(now time.Duration) View {
 	for q := range a.admitted {
 		if m := q.current.machine; m.listening {
-			return m.view(now)
+			return m.whyWaiting(now)
 		}
 	}
 	return View{Reason: "the nodes have not answered earlier callers of this Locker yet"}

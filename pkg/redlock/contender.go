@@ -120,7 +120,7 @@ func (c *Contender) await(ctx context.Context) (lease *Lease, err error) {
 }
 
 func (c *Contender) waitError(stopped error) error {
-	view := c.machine.view
+	view := c.machine.whyWaiting
 	if q := c.turn.queue; q != nil {
 		view = q.view
 	}

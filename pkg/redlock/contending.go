@@ -281,6 +281,7 @@ func (m *machine) win(now time.Duration) {
 // withdraw ends the attempt, and releases its votes without a notice (rule 11).
 func (m *machine) withdraw(now time.Duration, why string) bool {
 	result := m.attemptResult()
+	m.standby.lastFailure = failure{result, why, m.takeErrors()}
 	m.standby.crowded = m.standby.crowded || result == ResultSplit
 	if result == ResultHeld {
 		m.standby.failures = 0

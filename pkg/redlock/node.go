@@ -223,6 +223,8 @@ type NodeError struct {
 	Hint string
 	// Err is the error of the server or of the network.
 	Err error
+	// Option says which option of the Go API helps, or is empty. The error of a wait ends with it.
+	Option string
 }
 
 // Error names the node and the error, and says how to fix it.

@@ -227,7 +227,7 @@ func (q *queue) view(now time.Duration) View {
 	}
 	c := q.current
 	if c != nil && (c.machine.listening || q.obstacle == View{}) {
-		q.obstacle = c.machine.view(now)
+		q.obstacle = c.machine.whyWaiting(now)
 	}
 	return q.obstacle
 }

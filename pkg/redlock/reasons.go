@@ -3,6 +3,8 @@ package redlock
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -51,7 +53,7 @@ func (m *machine) currentHolder(now time.Duration) (token string, until time.Dur
 // obstacle returns why this candidate cannot acquire the lease. The error also contains the errors
 // of the nodes that prevent it.
 func (m *machine) obstacle(now time.Duration, owner string) (Obstacle, error) {
-	answered, inQuarantine, stuck := 0, 0, 0
+	answered, inQuarantine, stuck, twins := 0, 0, 0, 0
 	var left time.Duration
 	var failures []error
 	for i := range m.peers {
@@ -59,11 +61,15 @@ func (m *machine) obstacle(now time.Duration, owner string) (Obstacle, error) {
 		if p.neverExpires {
 			stuck++
 		}
-		switch {
+		switch twin := m.twinError(i); {
 		case p.conflict != "" && now < p.freeAt:
 			return Conflict, errors.New(p.conflict)
 		case p.err != nil:
 			failures = append(failures, p.err)
+			continue
+		case twin != nil:
+			twins++
+			failures = append(failures, twin)
 			continue
 		case p.seen:
 			answered++
@@ -78,15 +84,35 @@ func (m *machine) obstacle(now time.Duration, owner string) (Obstacle, error) {
 	case n-stuck < q:
 		return KeyNeverExpires, fmt.Errorf("the lease is not available: key %q never expires on %d of %d nodes: "+
 			"find out what wrote it, and delete it if nothing holds the lock", m.keys.Lock, stuck, n)
-	case owner != "":
+	case owner != "" && n-twins >= q: // with more twins, the owner has too few servers as well
 		return HeldByOther, errors.New("held by " + ownerName(owner))
 	case answered < q:
 		return NoQuorum, withNodes(
-			fmt.Errorf("%w: %d of %d nodes answered%s", ErrNoQuorum, answered, n, refusedLogins(failures)), failures)
-	case n-inQuarantine < q:
-		return Quarantine, fmt.Errorf("nodes in quarantine, %d s left%s", int(left.Seconds())+1, m.infoAdvice(now))
+			fmt.Errorf("%w: %d of %d nodes answered%s", ErrNoQuorum, answered, n, refusals(failures)), failures)
+	case n-len(failures)-inQuarantine < q:
+		return Quarantine, withNodes(
+			fmt.Errorf("nodes in quarantine, %d s left%s", int(left.Seconds())+1, m.infoAdvice(now)), failures)
 	}
 	return NoObstacle, nil
+}
+
+// twinError returns an error if node i has answered, but adds no vote: an earlier node that has
+// answered is the same server (rule 1).
+func (m *machine) twinError(i int) error {
+	answered := func(i int) bool { return m.peers[i].seen && m.peers[i].err == nil }
+	id := m.servers.histories[i].serverID
+	if id == "" || !answered(i) {
+		return nil
+	}
+	for j := range i {
+		if answered(j) && m.servers.histories[j].serverID == id {
+			return &NodeError{
+				Node: m.servers.names[i], Kind: KindUnfit, Err: errors.New("the same server as " + m.servers.names[j]),
+				Hint: "one server has one vote, even with several names or databases: list each server only once",
+			}
+		}
+	}
+	return nil
 }
 
 // infoAdvice ends the reason if a node in quarantine refuses INFO: that node may be old.
@@ -114,7 +140,52 @@ func (m *machine) whyNot(now time.Duration, reason string) error {
 		reason = why.Error()
 		why = fmt.Errorf("%w: %w", ErrNoQuorum, why)
 	}
-	return m.withQuorumError(fmt.Errorf("lock %q: %w", m.lock, why), m.attemptBegan, reason)
+	return m.withQuorumError(fmt.Errorf("lock %q: %w%s", m.lock, why, m.advice(obstacle)), m.attemptBegan, reason)
+}
+
+// whyWaiting describes the lock for a WaitError. The last replies may show no obstacle although each
+// attempt fails: a server that is out of memory still answers probes. The last attempt then says why.
+func (m *machine) whyWaiting(now time.Duration) View {
+	v, last := m.view(now), &m.standby.lastFailure
+	switch {
+	case v.Obstacle != NoObstacle:
+	case last.result == "":
+		return v
+	case last.result == ResultHeld:
+		v.Obstacle, v.Reason = HeldByOther, "held by another candidate at the last attempt"
+	default:
+		v.Obstacle = NoQuorum
+		v.Reason = withNodes(errors.New("the last attempt got no quorum: "+last.why), last.errs).Error()
+	}
+	v.Reason += m.advice(v.Obstacle)
+	return v
+}
+
+// advice ends the error of a wait with the options that help against its obstacle. A View has no
+// advice, because the sidecar shows it to users who have flags instead of options.
+func (m *machine) advice(obstacle Obstacle) string {
+	var options []string
+	if obstacle == Quarantine {
+		options = append(options, "in tests, as with miniredis, set Options.Quarantine to redislock.Off")
+	}
+	if obstacle == NoQuorum || obstacle == NoObstacle {
+		failures := slices.Clone(m.standby.lastFailure.errs)
+		for i := range m.peers {
+			failures = append(failures, m.peers[i].err)
+		}
+		for _, err := range failures {
+			switch node, ok := errors.AsType[*NodeError](err); {
+			case !ok:
+			case node.Option != "":
+				options = append(options, node.Option)
+			case node.Kind == KindTimeout:
+				options = append(options,
+					fmt.Sprintf("if a round trip takes more than %v, raise Options.NodeTimeout", m.servers.opt.NodeTimeout))
+			}
+		}
+	}
+	slices.Sort(options)
+	return strings.Join(append([]string{""}, slices.Compact(options)...), "; ")
 }
 
 func (m *machine) takeErrors() []error {
@@ -127,18 +198,21 @@ func (m *machine) takeErrors() []error {
 	return errs
 }
 
-// refusedLogins continues "… nodes answered". Such nodes are up, so the count alone would mislead.
-func refusedLogins(failures []error) string {
-	refused := 0
+// refusals continues "… nodes answered". Such nodes are up, so the count alone would mislead.
+func refusals(failures []error) (text string) {
+	kinds := map[ErrorKind]int{}
 	for _, err := range failures {
-		if node, ok := errors.AsType[*NodeError](err); ok && node.Kind == KindAuth {
-			refused++
+		if node, ok := errors.AsType[*NodeError](err); ok {
+			kinds[node.Kind]++
 		}
 	}
-	if refused == 0 {
-		return ""
+	if n := kinds[KindAuth]; n > 0 {
+		text += fmt.Sprintf(", and %d refused the credentials", n)
 	}
-	return fmt.Sprintf(", and %d refused the credentials", refused)
+	if n := kinds[KindUnfit]; n > 0 {
+		text += fmt.Sprintf(", not counting %d ineligible", n)
+	}
+	return text
 }
 
 // withNodes appends the errors of nodes to an error. Its text has each hint only once.

@@ -16,7 +16,15 @@ type standby struct {
 	behind     bool          // other standbys received the notice before
 	releasedBy string        // the token of the holder that released
 
-	vacancy vacancy
+	vacancy     vacancy
+	lastFailure failure
+}
+
+// failure says why an attempt withdrew. Only messages use it.
+type failure struct {
+	result Result // empty if no attempt has withdrawn
+	why    string
+	errs   []error // of the nodes
 }
 
 // start contends for the lock. With once it makes only one attempt.

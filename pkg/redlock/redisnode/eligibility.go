@@ -14,6 +14,8 @@ type eligibility struct {
 	known  bool   // INFO was answered
 	reason string // why the server is ineligible, or empty
 	hint   string
+	// replicated says that the server has a replica. It is eligible only until its first fail-over.
+	replicated bool
 }
 
 // Fitness returns why the server may not count as an independent node, or an empty reason.
@@ -32,6 +34,7 @@ func (n *Node) Fitness() (reason string, known bool) {
 // parseEligibility reads the sections server, replication and memory of INFO. Each may be empty.
 func parseEligibility(server, replication, memory string) eligibility {
 	e := eligibility{known: server != "" || replication != "" || memory != ""}
+	e.replicated = cmp.Or(infoField(replication, "connected_slaves"), "0") != "0"
 	mode := cmp.Or(infoField(server, "redis_mode"), infoField(server, "server_mode")) // Redis, Valkey
 	master := infoField(replication, "master_host") + ":" + infoField(replication, "master_port")
 	if e = e.withRole(mode, infoField(replication, "role"), master); e.reason != "" {
@@ -83,6 +86,10 @@ func infoField(info, name string) string {
 // setEligibility stores the result of a check, and logs a change.
 func (n *Node) setEligibility(e eligibility) {
 	old := n.eligibility.Swap(&e)
+	if e.replicated && !old.replicated && e.reason == "" && !n.cfg.AllowUnfit {
+		n.warnAboutSetup("the server has a replica, so the node is ineligible after its first fail-over",
+			"hint", "use independent servers without replicas: a promoted replica may lack locks")
+	}
 	if e.reason == old.reason {
 		return
 	}
@@ -93,7 +100,7 @@ func (n *Node) setEligibility(e eligibility) {
 		logging.Warn(n.cfg.Log, "ineligible node counts because the settings allow it",
 			"node", n.Name(), "reason", e.reason)
 	default:
-		logging.Warn(n.cfg.Log, "node is ineligible", "node", n.Name(), "reason", e.reason, "hint", e.hint)
+		n.warnAboutSetup("node is ineligible", "reason", e.reason, "hint", e.hint)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -38,7 +39,23 @@ func (e shownError) Error() string { return plaintext.Reply(e.error.Error()) }
 func (e shownError) Unwrap() error { return e.error }
 
 func (n *Node) nodeError(kind redlock.ErrorKind, hint string, err error) *redlock.NodeError {
-	return &redlock.NodeError{Node: n.Name(), Kind: kind, Hint: hint, Err: shownError{err}}
+	return &redlock.NodeError{Node: n.Name(), Kind: kind, Hint: hint, Err: shownError{err}, Option: n.option(kind, err)}
+}
+
+// option says which option of the Go API helps against an error, or returns an empty string.
+func (n *Node) option(kind redlock.ErrorKind, err error) string {
+	_, ineligible := errors.AsType[ineligibleError](err)
+	_, inHandshake := errors.AsType[*handshakeError](err)
+	switch {
+	case ineligible:
+		return "to count such a server at the risk of two holders, set AllowUnfit in the redisnode.Config " +
+			"of redislock.OpenNodes"
+	case inHandshake && kind == redlock.KindTimeout:
+		return fmt.Sprintf("if connecting takes more than %v, raise DialTimeout", n.cfg.DialTimeout)
+	case n.skipsOnConnect && (kind == redlock.KindAuth || kind == redlock.KindPermission):
+		return "the lock does not run OnConnect: " + onConnectHint
+	}
+	return ""
 }
 
 // unreachableError is the answer to a request for which there is no connection.

@@ -15,6 +15,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"sync"
@@ -24,6 +25,7 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -62,7 +64,8 @@ type Config struct {
 	// means the certificates that the system trusts. An empty ServerName means the host of
 	// the address.
 	TLS func() (*tls.Config, error)
-	// AllowUnfit counts an ineligible node all the same, see [Node.Fitness].
+	// AllowUnfit counts an ineligible node all the same, see [Node.Fitness]. It also turns off the
+	// warning about a server with a replica.
 	AllowUnfit bool
 	// Recheck is how often the node checks that the server is still eligible. 0 means
 	// DefaultRecheck.
@@ -72,13 +75,16 @@ type Config struct {
 	// Dial replaces net.Dialer in tests. It must return when its context ends. The connection
 	// must accept 64 KB before the other side reads, as a socket does.
 	Dial func(ctx context.Context, network, endpoint string) (net.Conn, error)
-	// Log receives changes of the node's state. The zero value discards them.
+	// Log receives changes of the node's state. The zero value discards them, but passes warnings
+	// about the set-up to [slog.Default]: an ineligible server, a server with a replica, and a
+	// Client with OnConnect.
 	Log logr.Logger
 	// Client replaces Address, Username, Credentials, TLS and Dial, which must be empty then. It
 	// must come from redis.NewClient. The node makes its own connections with the client's
 	// address, dialer, TLS, database and credentials. The client also has the defaults of
 	// DialTimeout and ClientName. Nothing else of it applies, such as retries, hooks or
-	// OnConnect. The node neither changes nor closes the client.
+	// OnConnect. The node neither changes nor closes the client. It stays subscribed to the client's
+	// streaming credentials provider until Close.
 	Client redis.UniversalClient
 }
 
@@ -95,6 +101,8 @@ type Node struct {
 	stopped     chan struct{}
 
 	cleanCredentials atomic.Bool // see credentials
+	stream           credentialStream
+	skipsOnConnect   bool // Config.Client has an OnConnect
 
 	connecting atomic.Pointer[chan struct{}] // see Connecting
 
@@ -132,16 +140,22 @@ type call struct {
 // New checks the configuration and starts to connect. It does not wait for the server. Close
 // stops the node.
 func New(cfg Config) (*Node, error) {
-	addr, err := cfg.address()
+	n := &Node{cfg: cfg, wake: make(chan struct{}, 1), lost: make(chan lostSession, 1), stopped: make(chan struct{})}
+	var err error
+	if cfg.Client != nil {
+		n.addr, err = n.useClient()
+	} else {
+		n.addr, err = ParseAddress(cfg.Address)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if err := cfg.complete(addr); err != nil {
+	if err := n.cfg.complete(n.addr); err != nil {
 		return nil, err
 	}
-	n := &Node{
-		cfg: cfg, addr: addr,
-		wake: make(chan struct{}, 1), lost: make(chan lostSession, 1), stopped: make(chan struct{}),
+	if n.skipsOnConnect {
+		n.warnAboutSetup("the lock does not run the client's OnConnect, so it may use another database or user",
+			"database", n.addr.DB, "hint", onConnectHint)
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.eligibility.Store(&eligibility{})
@@ -151,11 +165,15 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-func (c *Config) address() (Address, error) {
-	if c.Client != nil {
-		return c.useClient()
+// warnAboutSetup logs a problem that lasts until a person changes the set-up. A program without a
+// logger must see it too, because the lock may otherwise fail or wait in silence.
+func (n *Node) warnAboutSetup(message string, keysAndValues ...any) {
+	keysAndValues = append([]any{"node", n.Name()}, keysAndValues...)
+	if n.cfg.Log.GetSink() == nil {
+		slog.Warn("podlease: "+message, keysAndValues...)
+		return
 	}
-	return ParseAddress(c.Address)
+	logging.Warn(n.cfg.Log, message, keysAndValues...)
 }
 
 func (c *Config) complete(addr Address) error {
@@ -312,6 +330,7 @@ func (n *Node) Close() error {
 	<-n.stopped
 	n.writers.Wait()
 	n.subscriptions.Wait()
+	n.stream.close(n.cfg.DialTimeout)
 	return nil
 }
 

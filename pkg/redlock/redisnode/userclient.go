@@ -8,19 +8,22 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/auth"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
 )
 
 const allowedClients = "use one client of redis.NewClient for each independent server"
 
+// onConnectHint is the cure for a client that logs in or selects its database in OnConnect.
+const onConnectHint = "pass a client without OnConnect, and set DB and the credentials in its redis.Options"
+
 // sentinelAddr is the Addr of every client of redis.NewFailoverClient. Nothing else distinguishes it
 // from a plain client. If go-redis changes it, the check of the address still refuses such a client.
 const sentinelAddr = "FailoverClient"
 
 // useClient fills in the settings of Config.Client, and returns its address.
-func (c *Config) useClient() (Address, error) {
+func (n *Node) useClient() (Address, error) {
+	c := &n.cfg
 	opt, err := clientOptions(c.Client)
 	if err != nil {
 		return Address{}, err
@@ -32,7 +35,8 @@ func (c *Config) useClient() (Address, error) {
 	if err != nil {
 		return Address{}, err
 	}
-	c.Dial, c.Credentials = clientDialer(opt), clientCredentials(opt)
+	c.Dial, c.Credentials = clientDialer(opt), clientCredentials(opt, &n.stream)
+	n.skipsOnConnect = opt.OnConnect != nil
 	if c.DialTimeout == 0 {
 		c.DialTimeout = max(opt.DialTimeout, 0)
 	}
@@ -104,8 +108,8 @@ func clientDialer(opt *redis.Options) func(context.Context, string, string) (net
 }
 
 // clientCredentials returns the credentials that go-redis would use for a new connection.
-func clientCredentials(opt *redis.Options) func(context.Context) (user, password string, err error) {
-	provide := credentialsProvider(opt)
+func clientCredentials(opt *redis.Options, stream *credentialStream) func(context.Context) (string, string, error) {
+	provide := credentialsProvider(opt, stream)
 	return func(ctx context.Context) (string, string, error) {
 		got, err := within(ctx, func() (login [2]string, err error) {
 			login[0], login[1], err = provide(ctx)
@@ -116,9 +120,9 @@ func clientCredentials(opt *redis.Options) func(context.Context) (user, password
 }
 
 // credentialsProvider chooses among the client's credentials in the order of go-redis.
-func credentialsProvider(opt *redis.Options) func(context.Context) (user, password string, err error) {
-	if stream := opt.StreamingCredentialsProvider; stream != nil {
-		return func(context.Context) (string, string, error) { return currentCredentials(stream) }
+func credentialsProvider(opt *redis.Options, stream *credentialStream) func(context.Context) (string, string, error) {
+	if provider := opt.StreamingCredentialsProvider; provider != nil {
+		return func(context.Context) (string, string, error) { return stream.current(provider) }
 	}
 	if opt.CredentialsProviderContext != nil {
 		return opt.CredentialsProviderContext
@@ -132,21 +136,6 @@ func credentialsProvider(opt *redis.Options) func(context.Context) (user, passwo
 		user, password := provide()
 		return user, password, nil
 	}
-}
-
-// currentCredentials subscribes only to get the present credentials. If they expire, the server ends
-// the connection or refuses a request, and the next connection asks again.
-func currentCredentials(stream auth.StreamingCredentialsProvider) (user, password string, err error) {
-	ignore := auth.NewReAuthCredentialsListener(func(auth.Credentials) error { return nil }, func(error) {})
-	current, unsubscribe, err := stream.Subscribe(ignore)
-	if err != nil {
-		return "", "", err
-	}
-	if unsubscribe != nil {
-		defer func() { _ = unsubscribe() }()
-	}
-	user, password = current.BasicAuth()
-	return user, password, nil
 }
 
 // within runs a function of the user's client, but waits for it only until ctx ends. Some providers

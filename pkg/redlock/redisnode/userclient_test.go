@@ -154,6 +154,10 @@ var _ = Describe("the user's client", func() {
 		password.Store("new")
 		server.Client().ClientKillByFilter(ctx, "USER", "lease")
 		Expect(ask(node, take("a")).Outcome).To(Equal(redlock.Extended))
+		if opt.StreamingCredentialsProvider != nil {
+			Expect(listeners.Load()).To(BeEquivalentTo(1))
+		}
+		Expect(node.Close()).To(Succeed())
 		Expect(listeners.Load()).To(BeZero())
 	},
 		Entry("plain", func(o *redis.Options, f func() (string, string)) { o.CredentialsProvider = f }),
