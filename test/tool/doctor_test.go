@@ -110,6 +110,22 @@ var _ = Describe("podlease doctor", func() {
 		Expect(r.stdout).To(MatchRegexp(`(?m)^  warning +distinct +1 of 3 servers answered`))
 	}, SpecTimeout(behaviour.Timeout))
 
+	It("names --key-prefix for the user of one namespace, and works with it", func(ctx SpecContext) {
+		rights := redistest.MinimalRights + " resetkeys resetchannels ~podlease:shop/* &podlease:shop/*"
+		servers := redistest.Cluster(GinkgoTB(), 3, redistest.WithUser("shop", "secret", rights))
+		args := []string{
+			"doctor", redisFlag(servers...), "--username=shop", "--password-file=" + file("secret"),
+			"--quarantine=1s", "--node-timeout=10s",
+		}
+		r := run(ctx, args...)
+		Expect(r.code).To(Equal(3), r.stdout)
+		Expect(r.stdout).To(And(ContainSubstring("add --key-prefix podlease:NAMESPACE/"),
+			Not(ContainSubstring("not reachable")), Not(ContainSubstring("no candidate is active"))))
+		Eventually(func() int { // the quarantine must be over
+			return run(ctx, append(args, "--key-prefix", "podlease:shop/")...).code
+		}).WithContext(ctx).Should(BeZero())
+	}, SpecTimeout(behaviour.Timeout))
+
 	It("reports missing rights, and one server under two names", func(ctx SpecContext) {
 		server := redistest.Start(GinkgoTB(),
 			redistest.WithUser("lock", "secret", redistest.MinimalRights+" -set"),

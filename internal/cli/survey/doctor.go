@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
@@ -56,6 +57,7 @@ type Health struct {
 	Checks  []Check `json:"checks"`
 
 	reachable bool
+	forbidden bool // the user may not send doctor's first request, so the other checks have not run
 	runID     string
 	offset    time.Duration
 	timed     bool
@@ -122,6 +124,12 @@ type examination struct {
 
 func (e *examination) run(ctx context.Context) {
 	first, err := e.probe(ctx) // includes the time for connecting
+	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Kind == redlock.KindPermission {
+		e.health.reachable, e.health.forbidden = true, true
+		e.health.add("rights", Unfit, fmt.Sprintf("the user cannot read the key %s: %v", e.keys.Lock, node.Err),
+			"for the user of one namespace, add --key-prefix "+naming.KeyPrefix+"NAMESPACE/; otherwise "+permissionAdvice)
+		return
+	}
 	if err != nil {
 		e.health.add("reachable", Unfit, err.Error(), advice(err))
 		return
@@ -335,6 +343,10 @@ func (e *examination) clock(ctx context.Context, first reply) {
 
 // checkSet runs the checks that need all nodes.
 func (d *Diagnosis) checkSet(lease Lease) {
+	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.forbidden }) {
+		d.check("number", NotChecked, "the user lacks the rights for the checks", "fix the errors above, and run doctor again")
+		return
+	}
 	d.number()
 	d.duplicates()
 	d.clocks(lease)
