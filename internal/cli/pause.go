@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/handover"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/pauses"
@@ -18,11 +19,16 @@ import (
 
 const pauseRights = "You need permission to list and patch Pods, and to list, create and patch that ConfigMap."
 
+const pauseShared = `If other clusters or namespaces share the lock, pause it in each of them. With permission to get
+pods/proxy, the command watches for a holder there. If it sees one, it names it and exits with 1.
+The Pods here are paused all the same.`
+
 func (t *tool) pauseCommand() *cobra.Command {
 	return t.changeCommand(&cobra.Command{
 		Use: "pause [flags] NAME", Short: "pause all Pods of a lock or workload, so that none is active",
 		Long: "Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the\n" +
-			"ConfigMap " + pauses.ConfigMap + ". Then no Pod is active until you run podlease resume.\n" + pauseRights,
+			"ConfigMap " + pauses.ConfigMap + ". Then no Pod is active until you run podlease resume.\n" + pauseRights +
+			"\n\n" + pauseShared,
 		Example: t.examples([2]string{"pause web", "the workload web in the current namespace"}),
 	}, t.pause)
 }
@@ -55,11 +61,22 @@ func (t *tool) pause(ctx context.Context, k *cluster.Cluster, scope cluster.Scop
 		return err
 	}
 	if notRecorded != nil {
-		_, err = fmt.Fprintf(t.Stderr, "warning: the pause ends when Kubernetes creates a new Pod: %v\n", notRecorded)
-		return err
+		fmt.Fprintf(t.Stderr, "warning: the pause ends when Kubernetes creates a new Pod: %v\n", notRecorded)
 	}
-	_, err = fmt.Fprintf(t.Stdout, "no Pod of this lock is active until you run %s resume %s\n",
-		t.name, candidates[0].Lock)
+	watched, err := t.withLock(handover.Request{}, k, scope, "pause", name).ConfirmPause(ctx, candidates)
+	shared := slices.ContainsFunc(candidates, cluster.Candidate.MayShareLock)
+	switch lock := candidates[0].Lock; {
+	case err != nil:
+	case shared && !watched:
+		_, err = fmt.Fprintf(t.Stderr, "warning: a candidate in another cluster or namespace may hold lock %s: "+
+			"pause it there too; to see the holder, you need to reach the sidecars through pods/proxy\n", lock)
+	case notRecorded != nil:
+	case shared:
+		_, err = fmt.Fprintf(t.Stdout, "these Pods stay paused until you run %s resume %s; no other candidate has "+
+			"taken over so far: if other clusters or namespaces share the lock, pause it there too\n", t.name, lock)
+	default:
+		_, err = fmt.Fprintf(t.Stdout, "no Pod of this lock is active until you run %s resume %s\n", t.name, lock)
+	}
 	return err
 }
 

@@ -36,15 +36,20 @@ func (t *tool) stepDownCommand() *cobra.Command {
 			[2]string{"step-down web --to web-1", "prefer the Pod web-1"},
 		),
 	}, func(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
-		opt.Cluster = k
-		opt.Find = func(ctx context.Context) ([]cluster.Candidate, error) {
-			return findLock(ctx, k, scope, "step-down", name)
-		}
-		opt.Printf = func(format string, args ...any) {
-			fmt.Fprintln(t.Stdout, plaintext.Escape(fmt.Sprintf(format, args...)))
-		}
-		return opt.Run(ctx)
+		return t.withLock(opt.Request, k, scope, "step-down", name).Run(ctx)
 	}, &opt)
+}
+
+// withLock connects a request to the Pods of the lock with the given name, and to the user.
+func (t *tool) withLock(
+	r handover.Request, k *cluster.Cluster, scope cluster.Scope, command, name string,
+) handover.Request {
+	r.Cluster = k
+	r.Find = func(ctx context.Context) ([]cluster.Candidate, error) { return findLock(ctx, k, scope, command, name) }
+	r.Printf = func(format string, args ...any) {
+		fmt.Fprintln(t.Stdout, plaintext.Escape(fmt.Sprintf(format, args...)))
+	}
+	return r
 }
 
 type stepDownOptions struct{ handover.Request }

@@ -48,6 +48,27 @@ var _ = Describe("The record of a pause", func() {
 		Expect(annotation(ctx, ns, "web-a", "podlease.io/saved-paused")).To(Equal("false"))
 	}, SpecTimeout(timeout))
 
+	It("does not count as success while another cluster holds the lock", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "pauses-of-clusters")
+		inWest := func(p *corev1.Pod) {
+			p.Spec.InitContainers[0].Args = append(p.Spec.InitContainers[0].Args, "--cluster-name=west")
+		}
+		standby := answersAs("standby", "paused")
+		standby.Identity, standby.Holder = "west/"+ns+"/web-a", "east/"+ns+"/web-b"
+		pod{ns, "web", "web-a", "standby", standby, inWest}.create(ctx)
+		r := podlease(ctx, "pause", "-n", ns, "web")
+		Expect(r.code).To(Equal(1))
+		Expect(r.stdout).To(Equal("pod " + ns + "/web-a paused\n"))
+		Expect(r.stderr).To(ContainSubstring("the Pods are paused, but east/%s/web-b holds lock", ns))
+		Expect(recorded(ctx, ns)).To(ConsistOf(ns + "/web"))
+
+		pod{ns, "cart", "cart-a", "active", nil, inWest}.create(ctx)
+		r = podlease(ctx, "pause", "-n", ns, "cart")
+		Expect(r.code).To(BeZero())
+		Expect(r.stdout).To(Equal("pod " + ns + "/cart-a paused\n"))
+		Expect(r.stderr).To(ContainSubstring("a candidate in another cluster or namespace may hold lock"))
+	}, SpecTimeout(timeout))
+
 	It("is missing, with a warning, if the user may only patch Pods", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "pauses-of-pods")
 		pod{ns, "web", "web-a", "active", nil, nil}.create(ctx)

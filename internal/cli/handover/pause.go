@@ -1,0 +1,52 @@
+package handover
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/lease/timing"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// takeOverTime is how long it can take until a paused sidecar names a new holder. The kubelet must
+// deliver the pause, and the sidecar probes the nodes once per TTL.
+const takeOverTime = podview.DeliveryTime + timing.DefaultTTL + 3*time.Second
+
+// ConfirmPause finds out whether a lock has a holder although all these Pods are paused. A pause does
+// not reach the candidates in other clusters or namespaces. The error names such a holder.
+//
+// A candidate elsewhere is possible if the Pods are set up for that. ConfirmPause then waits for it,
+// and watched says whether a sidecar has answered. It uses only Cluster, Find and Printf.
+func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (watched bool, err error) {
+	shared := slices.ContainsFunc(paused, cluster.Candidate.MayShareLock)
+	all, err := r.poll(ctx, r.ask(ctx, paused), takeOverTime, func(all pods) bool {
+		holder := all.otherHolder()
+		if holder == "" {
+			return !shared || len(all.that(pod.answered)) == 0
+		}
+		// A holder from this namespace may be a deleted Pod whose lease has not expired yet.
+		return !slices.ContainsFunc(all, func(p pod) bool { return path.Dir(p.answer.Identity) == path.Dir(holder) })
+	})
+	if err != nil {
+		return false, fmt.Errorf("the Pods are paused, but the holder of lock %q is unknown: %w", paused[0].Lock, err)
+	}
+	if holder := all.otherHolder(); holder != "" {
+		return true, fmt.Errorf("the Pods are paused, but %s holds lock %q outside the Pods that this command sees: "+
+			"run podlease pause in its cluster or namespace too", holder, paused[0].Lock)
+	}
+	return len(all.that(pod.answered)) > 0, nil
+}
+
+// otherHolder returns a holder that a sidecar names, and that is none of the Pods.
+func (ps pods) otherHolder() string {
+	for _, p := range ps {
+		if holder := p.answer.Holder; holder != "" && !ps.identify(holder) {
+			return holder
+		}
+	}
+	return ""
+}
