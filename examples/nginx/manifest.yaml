@@ -18,6 +18,7 @@ data:
       server {
         listen 8080;
         location / { return 200 '{"name":"$hostname"}\n'; }
+        location /slow { limit_rate 50; return 200 '{"name":"$hostname"}\n'; }   # takes about 3 s
         location /healthz { return 200; }
       }
     }
@@ -35,6 +36,7 @@ spec:
       labels: {app: nginx}
       annotations:
         podlease.io/mode: server
+        podlease.io/stop-signal: QUIT   # at TERM, nginx cuts its open requests
     spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:
