@@ -45,7 +45,6 @@ func events(t *testing.T) []event {
 	all := []event{
 		{"A worker's machine dies", deaths(t)},
 		{"A server's machine dies (without podlease, all three replicas serve)", sideBySide(t, "machine-holder")},
-		{"Rollout of a worker (without podlease, two Pods overlap)", sideBySide(t, "stop-rollout")},
 		{
 			"Rollout of a server with requests of 6 s (without podlease, both replicas serve)",
 			sideBySide(t, "forward-long-rollout"),
@@ -129,17 +128,16 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 }
 
 func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
-	median := map[string]float64{"rollout": sideBySide(t, "stop-rollout")[1].median()}
+	median := map[string]float64{}
 	for _, o := range deaths(t) {
 		median[o.name] = o.median()
 	}
 	readme := read(t, root+"/README.md")
 	for name, before := range map[string]string{
-		"one replica with `Recreate`": "| one replica with `Recreate` | ",
-		"client-go's elector":         "| two replicas with client-go's elector in your code | ",
-		"podlease, `worker`":          "| two replicas with `mode: worker` | ",
-		"podlease, `worker`, TTL 2 s": "| the same with `podlease.io/ttl: 2s` | ",
-		"rollout":                     "A rollout left a worker\n[",
+		"one replica with `Recreate`": "| one replica with `Recreate` | a toleration of 300 s | ",
+		"client-go's elector":         "| two replicas with client-go's elector in your code | a lease of 15 s | ",
+		"podlease, `worker`":          "| two replicas with `mode: worker` | a lease of 10 s | ",
+		"podlease, `worker`, TTL 2 s": "| the same with `podlease.io/ttl: 2s` | a lease of 2 s | ",
 	} {
 		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s`)
 		value, measured := median[name]

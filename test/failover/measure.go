@@ -33,6 +33,8 @@ type workload struct {
 	Replicas int
 	Mode     string // podlease's; empty for a workload without it
 	TTL      string
+	// Toleration is for how many seconds the Pod stays on a dead machine; 0 means the default.
+	Toleration int
 
 	lost int
 	gaps []time.Duration
@@ -50,6 +52,7 @@ type run struct {
 func measure(ctx context.Context, set settings) error {
 	r := &run{settings: set, journal: journal{records: map[string]record{}}, workloads: []*workload{
 		{Name: "one-replica", Kind: alone, Replicas: 1},
+		{Name: "one-replica-toleration-10s", Kind: alone, Replicas: 1, Toleration: 10},
 		{Name: "client-go", Kind: elector, Replicas: 2},
 		{Name: "worker-10s", Kind: alone, Replicas: 2, Mode: "worker", TTL: "10s"},
 		{Name: "ask-10s", Kind: sidecar, Replicas: 2, Mode: "ask", TTL: "10s"},
@@ -137,12 +140,12 @@ func (r *run) countLostTerms(ctx context.Context) {
 }
 
 // kill cuts off the node on which the workers work, and waits until they work on the other one. Only
-// the last death lasts until Kubernetes has replaced the single replica.
+// the last death lasts until Kubernetes has replaced the single replicas.
 func (r *run) kill(ctx context.Context, last bool) {
 	r.chooseNodes(ctx)
 	affected := r.workloads
 	if !last {
-		affected = affected[1:]
+		affected = slices.DeleteFunc(slices.Clone(affected), func(w *workload) bool { return w.Replicas == 1 })
 	}
 	r.moveToDyingNode(ctx, affected)
 	r.awaitPods(ctx)

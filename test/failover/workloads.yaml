@@ -30,6 +30,11 @@ spec:
       annotations: {podlease.io/mode: {{ .Mode }}, podlease.io/ttl: {{ .TTL }}}
       {{- end }}
     spec:
+      {{- if .Toleration }}
+      tolerations:
+      - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: {{ .Toleration }}}
+      - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: {{ .Toleration }}}
+      {{- end }}
       affinity:
         {{- if eq .Replicas 2 }}
         podAntiAffinity:

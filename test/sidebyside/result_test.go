@@ -15,7 +15,8 @@ import (
 type result struct {
 	finished         int // jobs
 	requests, failed int
-	// idle is the longest time without work: without an answer, a note, or a job that later ended.
+	// idle is the longest time in which no client got an answer and no job began. A worker that only
+	// finishes its job leaves the next one waiting.
 	idle time.Duration
 	// overlap is the longest time in which two writers of the journal both worked.
 	overlap time.Duration
@@ -33,7 +34,7 @@ type span struct{ from, to time.Duration }
 
 // summarize returns the result of the time between from and to.
 func summarize(requests []request, notes []note, from, to time.Duration) (r result) {
-	work := []span{{to, to}}
+	work := []time.Duration{to}
 	for _, q := range requests {
 		if q.ended < from {
 			continue
@@ -43,27 +44,24 @@ func summarize(requests []request, notes []note, from, to time.Duration) (r resu
 			r.failed++
 			continue
 		}
-		work = append(work, span{q.ended, q.ended})
+		work = append(work, q.ended)
 	}
-	open := map[string]time.Duration{} // when the job of a writer began
 	for _, n := range notes {
-		work = append(work, span{n.at, n.at})
-		if n.word == began {
-			open[n.writer] = n.at
-		}
-		if n.word == ended && n.at >= from {
+		switch {
+		case n.word != ended:
+			work = append(work, n.at)
+		case n.at >= from:
 			r.finished++
-			work = append(work, span{cmp.Or(open[n.writer], n.at), n.at})
 		}
 	}
 	r.idle, r.overlap = longestGap(work, from, to), longestOverlap(spansOfWriters(notes))
 	return r
 }
 
-func longestGap(work []span, from, to time.Duration) (gap time.Duration) {
-	slices.SortFunc(work, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	for _, w := range work {
-		gap, from = max(gap, min(w.from, to)-from), max(from, w.to)
+func longestGap(work []time.Duration, from, to time.Duration) (gap time.Duration) {
+	slices.Sort(work)
+	for _, at := range work {
+		gap, from = max(gap, min(at, to)-from), max(from, at)
 	}
 	return gap
 }
@@ -142,8 +140,9 @@ func TestSummarize(t *testing.T) {
 			requests: []request{{1 * s, 2 * s, io.EOF}, {9 * s, 11 * s, io.EOF}, {11 * s, 13 * s, nil}, {19 * s, 25 * s, nil}},
 			want:     result{requests: 3, failed: 1, idle: 7 * s},
 		},
-		"a job that ends is work from its start": {
-			notes: []note{{9 * s, "a", began}, {18 * s, "a", ended}}, want: result{finished: 1, idle: 2 * s},
+		"the time without work runs from the last job that begins to the next one": {
+			notes: []note{{11 * s, "a", began}, {18 * s, "a", ended}, {19 * s, "b", began}},
+			want:  result{finished: 1, idle: 8 * s},
 		},
 		"a job that does not end is no work": {
 			notes: []note{{11 * s, "a", began}, {19 * s, "b", tick}}, want: result{idle: 8 * s},

@@ -14,6 +14,12 @@ const recreate = "strategy: {type: Recreate}"
 // requests a second. With podlease, the kubelet first starts the sidecar.
 var newPod = bound{requests: 25, idle: 4 * time.Second, why: "a new Pod starts its sidecar first"}
 
+// afterOldWorker is the bound of a row in which the control's next worker begins jobs while the old
+// one still stops.
+func afterOldWorker(wait time.Duration) bound {
+	return bound{idle: wait, why: "the next worker starts after the old one has ended"}
+}
+
 // beginWhenSettled lets the app of stubborn.yaml begin. That app would not follow a move of the role
 // while the first Pods start.
 func beginWhenSettled(s *side) {
@@ -27,22 +33,22 @@ var _ = add(
 	row{
 		name: "stop-rollout", event: "rollout of a worker that needs 13 s to stop",
 		manifest: "worker.yaml", patches: []string{container(`env: [{name: STOP, value: "13"}]`)},
-		do: restart, jobs: 1,
+		do: restart, jobs: 1, bound: afterOldWorker(13 * time.Second),
 	},
 	row{
 		name: "stop-step-down", event: "step-down of that worker; the control deletes a Pod",
 		manifest: "worker.yaml", patches: []string{container(`env: [{name: STOP, value: "13"}]`), "replicas: 2"},
-		do: stepDown, jobs: 1,
+		do: stepDown, jobs: 1, bound: afterOldWorker(13 * time.Second),
 	},
 	row{
 		name: "stop-long-job", event: "rollout during a job of 60 s, with a grace period of 90 s",
 		manifest: "worker.yaml", patches: []string{podSpec("terminationGracePeriodSeconds: 90")},
-		do: duringJob(time.Minute, restart), jobs: 1,
+		do: duringJob(time.Minute, restart), jobs: 1, bound: afterOldWorker(time.Minute),
 	},
 	row{
 		name: "stop-celery", event: "deletion of a Celery worker during a task of 12 s",
 		manifest: "celery.yaml", do: duringJob(12*time.Second, deleteHolder), jobs: 1,
-		bound: bound{idle: 5 * time.Second, why: "the next worker starts after the old one has ended"},
+		bound: afterOldWorker(12*time.Second + 5*time.Second), // the task, and the start of Celery
 	},
 	row{
 		name: "stop-gunicorn-reload", event: "SIGHUP to each Pod of Gunicorn, with requests of 1 s",
