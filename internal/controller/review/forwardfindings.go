@@ -33,13 +33,9 @@ func (w Workload) Services(c Cluster) []*corev1.Service { return c.servicesOf(w.
 
 func isHeadless(s *corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
 
-func (w Workload) target(s *corev1.Service, port corev1.ServicePort) int32 {
-	return targetOf(w.Outline, s, port)
-}
-
 // isForwarded reports whether a Service's port leads to a forwarded port, by either number.
 func (w Workload) isForwarded(s *corev1.Service, port corev1.ServicePort) bool {
-	target := w.target(s, port)
+	target := targetOf(w.Outline, s, port)
 	return slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return target == r.Listen || target == r.App })
 }
 

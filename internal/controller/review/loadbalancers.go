@@ -111,6 +111,6 @@ func (w Workload) namedHealthPort(s *corev1.Service) (out []podplan.Finding) {
 // finding asks for a named targetPort there.
 func (w Workload) bypassesAt(s *corev1.Service, port corev1.ServicePort) bool {
 	return slices.ContainsFunc(w.Routes, func(r podplan.Route) bool {
-		return r.Sharing != podplan.Shared && w.target(s, port) == r.App
+		return r.Sharing != podplan.Shared && targetOf(w.Outline, s, port) == r.App
 	})
 }

@@ -46,7 +46,7 @@ func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
 // isForMetrics reports whether a Service's port serves metrics, by its name, by the name of its
 // target, or by the Pod's annotation.
 func (w Workload) isForMetrics(s *corev1.Service, port corev1.ServicePort) bool {
-	target := w.target(s, port)
+	target := targetOf(w.Outline, s, port)
 	named := func(p corev1.ContainerPort) bool {
 		return p.ContainerPort == target && podsettings.ServesMetrics(p.Name)
 	}
