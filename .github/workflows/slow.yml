@@ -8,45 +8,9 @@ on:
 permissions: {}
 
 jobs:
-  list:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 5
-    permissions:
-      contents: read
-    outputs:
-      steps: ${{ steps.list.outputs.steps }}
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - id: list
-        run: echo "steps=$(.ci/slow --list)" >>"$GITHUB_OUTPUT"
-
   slow:
-    needs: list
-    strategy:
-      fail-fast: false
-      matrix:
-        step: ${{ fromJSON(needs.list.outputs.steps) }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    uses: ./.github/workflows/steps.yml
+    with:
+      script: .ci/slow
     permissions:
       contents: read
-    env:
-      STEP: ${{ matrix.step }}
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-          fetch-depth: 0 # the tests of upgrades build the earlier releases
-      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
-        with:
-          go-version: "1.26"
-          cache-dependency-path: "**/go.sum"
-      - name: Install micromamba
-        run: |
-          "$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/mamba" \
-            --override-channels --channel conda-forge micromamba
-          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin
-      # The checks need root to install packages and to start servers.
-      - run: sudo env "PATH=$PATH" "GOMODCACHE=$(go env GOMODCACHE)" "GOCACHE=$(go env GOCACHE)" make test-slow "STEPS=$STEP"
