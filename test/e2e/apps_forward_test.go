@@ -190,7 +190,7 @@ func handsOverBeforeItsEnd(fields string) func(*app) {
 func movesKeptConnection(a *app) {
 	first := a.startForwarded()
 	client := newServiceClient(a.visitor.url)
-	client.http = &http.Client{Timeout: patience, Transport: &http.Transport{}}
+	client.http = &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dialService}}
 	defer client.http.CloseIdleConnections()
 	a.Expect(client.probe(a.ctx).Name).To(Equal(first))
 	next := a.stepDown(first)

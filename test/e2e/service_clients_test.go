@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/netns"
 )
 
 const (
@@ -45,8 +46,13 @@ type serviceClient struct {
 func newServiceClient(url string) *serviceClient {
 	return &serviceClient{url: url, interval: probeInterval, http: &http.Client{
 		Timeout:   probeTimeout,
-		Transport: &http.Transport{DisableKeepAlives: true},
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialService},
 	}}
+}
+
+// dialService connects from a network that reaches the cluster's Services, and belongs to no node.
+func dialService(ctx context.Context, _, address string) (net.Conn, error) {
+	return netns.Dialer(cluster.network("client"), address)(ctx)
 }
 
 // run sends one request per interval until ctx ends. A slow request does not delay the next one.
