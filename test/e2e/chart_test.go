@@ -21,7 +21,7 @@ import (
 const firstActive = 14 * time.Second
 
 // These specs install, use, change and remove one release, as a user does.
-var _ = Describe("The chart", Ordered, ContinueOnFailure, func() {
+var _ = Describe("The chart", Label("chart"), Ordered, ContinueOnFailure, func() {
 	shop := workload{"shop", "orders"}
 	// plainPod is a Pod without podlease's keys, as the API server stores it without podlease.
 	var plainPod *corev1.Pod
@@ -66,15 +66,16 @@ var _ = Describe("The chart", Ordered, ContinueOnFailure, func() {
 			Expect(helm(ctx, "test", "podlease", "--timeout=2m")).To(MatchRegexp(`Phase: +Succeeded`))
 		}, SpecTimeout(2*timeout))
 
-		specsOfTool(shop)
-		specsOfAdmission(shop, &plainPod)
-		specsOfPolicies(shop)
-		specsOfWorkloads()
-		specsOfCronJobs()
-		specsOfHandOvers()
-		specsOfFailures()
-		specsOfRedisNodes(shop)
-		specsOfTenants(shop)
+		// Each group has a container, so that its set-up runs only before its own specs.
+		Context("the tool:", func() { specsOfTool(shop) })
+		Context("admission:", func() { specsOfAdmission(shop, &plainPod) })
+		Context("policies:", func() { specsOfPolicies(shop) })
+		Context("workloads:", specsOfWorkloads)
+		Context("CronJobs:", Label("cron"), specsOfCronJobs)
+		Context("hand-overs:", specsOfHandOvers)
+		Context("failures:", specsOfFailures)
+		Context("Redis nodes:", Label("redis-nodes"), func() { specsOfRedisNodes(shop) })
+		Context("tenants:", Label("redis-nodes"), func() { specsOfTenants(shop) })
 		specsOfUpgradeAndUninstall(shop)
 	})
 })

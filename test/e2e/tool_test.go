@@ -16,7 +16,7 @@ import (
 func buildTool(ctx context.Context) string {
 	GinkgoHelper()
 	path := filepath.Join(GinkgoT().TempDir(), "kubectl-podlease")
-	command(ctx, "go", "build", "-o", path, "../../cmd/podlease")
+	command(ctx, "go", "build", "-ldflags=-s -w", "-o", path, "../../cmd/podlease")
 	return path
 }
 

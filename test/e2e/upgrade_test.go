@@ -15,7 +15,7 @@ import (
 // An upgrade from the first release needs the steps in docs/upgrade/from-17816d3.md.
 var _ = Describe("Workloads", Label("upgrade"), ownCluster, func() {
 	for _, r := range release.All()[1:] {
-		Describe("of release "+r.Name, Ordered, func() { specsOfUpgrade(r) })
+		Describe("of release "+r.Name, Label("from-"+r.Name), Ordered, func() { specsOfUpgrade(r) })
 	}
 })
 
