@@ -173,15 +173,20 @@ func (w workload) deploy(ctx context.Context, replicas int32, pairs ...string) {
 
 func (w workload) deployTemplate(ctx context.Context, replicas int32, template corev1.PodTemplateSpec) {
 	GinkgoHelper()
-	_, err := client.AppsV1().Deployments(w.namespace).Create(ctx, &appsv1.Deployment{
+	_, err := client.AppsV1().Deployments(w.namespace).Create(ctx, w.deployment(replicas, template),
+		metav1.CreateOptions{})
+	Expect(err).NotTo(HaveOccurred())
+}
+
+func (w workload) deployment(replicas int32, template corev1.PodTemplateSpec) *appsv1.Deployment {
+	return &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: w.name},
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": w.name}},
 			Template: template,
 		},
-	}, metav1.CreateOptions{})
-	Expect(err).NotTo(HaveOccurred())
+	}
 }
 
 func (w workload) deploySet(
