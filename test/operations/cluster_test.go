@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -85,7 +86,15 @@ func (c *cluster) install(t *testing.T, tree release.Tree) {
 	g, ctx, root := NewWithT(t), t.Context(), t.TempDir()
 	archives, err := tree.Images(ctx, c.tag)
 	g.Expect(err).NotTo(HaveOccurred())
+	busybox, err := exec.LookPath("busybox")
+	g.Expect(err).NotTo(HaveOccurred())
+	applets, busyboxImage := t.TempDir(), []string{script, "program-image", "localhost/operations-busybox:1"}
+	for _, applet := range []string{"sh", "sleep", "httpd"} {
+		busyboxImage = append(busyboxImage, filepath.Join(applets, applet))
+		g.Expect(os.Symlink(busybox, filepath.Join(applets, applet))).To(Succeed())
+	}
 	steps := [][]string{
+		append(busyboxImage, "testdata/busybox-server"),
 		{"go", "build", "-o", filepath.Join(root, "app"), "./app"},
 		{script, "image", "localhost/operations-app:1", root},
 		{script, "redis-image"},

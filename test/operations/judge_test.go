@@ -16,7 +16,7 @@ const (
 	// serviceAnswers also has the 80 s until a Pod without a kubelet is given up at the latest.
 	serviceAnswers = 120 * time.Second
 	// recovers has a rolling restart of the Redis Pods, their return to three machines, and a rollout.
-	recovers = 8 * time.Minute
+	recovers = 12 * time.Minute
 )
 
 // note is a line of the journal. Times are those of boottime.Now.
@@ -31,6 +31,23 @@ type note struct {
 type span struct{ from, until time.Duration }
 
 func (s span) length() time.Duration { return s.until - s.from }
+
+// term is an unbroken time of work of one writer.
+type term struct {
+	writer string
+	span
+}
+
+// terms groups the notes of one workload, which are sorted by time.
+func terms(notes []note) (all []term) {
+	for i, n := range notes {
+		if i == 0 || n.writer != notes[i-1].writer {
+			all = append(all, term{n.writer, span{from: n.at}})
+		}
+		all[len(all)-1].until = n.at
+	}
+	return all
+}
 
 // overlap describes the first note of a writer that another one had replaced. The notes are those of
 // one workload, by time.

@@ -3,6 +3,7 @@ package operations_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,9 +66,14 @@ func (r *run) cordon(machine string) (end func()) {
 func (r *run) drain(machine string, limit time.Duration) error {
 	defer r.cordon(machine)()
 	r.log("drain of", machine)
-	_, err := testcluster.Run(r.t.Context(), "", "kubectl", "drain", machine, "--force", "--delete-emptydir-data",
-		"--ignore-daemonsets", fmt.Sprint("--timeout=", limit))
+	command := drainCommand(machine, limit)
+	_, err := testcluster.Run(r.t.Context(), "", command[0], command[1:]...)
 	return err
+}
+
+func drainCommand(machine string, limit time.Duration) []string {
+	return []string{"kubectl", "drain", machine, "--force", "--delete-emptydir-data", "--ignore-daemonsets",
+		fmt.Sprint("--timeout=", limit)}
 }
 
 func (r *run) stopAPIServer() (end func()) {
@@ -113,17 +119,10 @@ func (r *run) upgradeChart(restartRedis bool) {
 func (r *run) fill() (end func()) {
 	const small = 50
 	var manifests strings.Builder
+	important := slices.DeleteFunc(r.view.Load().named(r.namespace, ""),
+		func(p corev1.Pod) bool { return p.Spec.PriorityClassName != "important" })
 	for _, machine := range machines {
-		free := r.capacity
-		for _, pod := range r.view.Load().named(r.namespace, "") {
-			if pod.Spec.NodeName == machine && pod.Spec.PriorityClassName == "important" {
-				for _, c := range pod.Spec.InitContainers {
-					if c.RestartPolicy != nil {
-						free -= c.Resources.Requests.Cpu().MilliValue()
-					}
-				}
-			}
-		}
+		free := r.capacity - requestedCPU(important, machine)
 		for i, cpu := range []int64{free - 2*small, small, small} {
 			fmt.Fprintf(&manifests, `---
 {apiVersion: v1, kind: Pod, metadata: {name: batch-%[1]s-%[2]d, labels: {app: batch}}, spec: {

@@ -4,8 +4,8 @@ package operations_test
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -20,23 +20,45 @@ var (
 
 var deployments = []workload{worker, server, gated, asker}
 
-// TestRandom runs rounds of overlapping operations. After each round, everything must recover.
+// TestRandom runs rounds until one fails. The seed of a round draws its workloads, its cluster and its
+// operations.
 func TestRandom(t *testing.T) {
-	r := openCluster(t).start(t, append(slices.Clone(deployments), cron, control)...)
+	c := openCluster(t)
 	seed := *firstSeed
 	if seed == 0 {
 		seed = uint64(time.Now().Unix())
 	}
 	for began := time.Now(); time.Since(began) < *length && !t.Failed(); seed++ {
-		t.Log("the round of -seed", seed)
-		var round sync.WaitGroup
-		for _, op := range r.draw(rand.New(rand.NewPCG(seed, 0))) {
-			round.Go(op)
-		}
-		round.Wait()
-		t.Log("recovered after", r.recover())
-		r.judge()
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { c.round(t, seed) })
 	}
+}
+
+// round has planned operations, and then overlapping ones with faults. After each, everything must recover.
+func (c *cluster) round(t *testing.T, seed uint64) {
+	s := drawSetting(seed)
+	t.Logf("the round of -seed %d: %+v", seed, s)
+	if s.Policy {
+		enforcePolicies(t)
+	}
+	r := c.start(t, s.workloads()...)
+	r.maintain(s, r.workloads[0], r.workloads[1])
+	if t.Failed() {
+		return
+	}
+	t.Log("recovered after", r.recover())
+
+	makeRoom := func() {}
+	if s.Full {
+		makeRoom = r.crowd()
+	}
+	var operations sync.WaitGroup
+	for _, op := range r.draw(rand.New(rand.NewPCG(seed, 0))) {
+		operations.Go(op)
+	}
+	operations.Wait()
+	makeRoom() // a Redis Pod preempts no other Pod
+	t.Log("recovered after", r.recover())
+
 	for _, w := range r.workloads {
 		t.Logf("%s, while it could: no work for %v, no answer for %v; %d of its requests failed, %d were answered", w.Name,
 			longestGap(r.seen.work(w), r.seen.windows(need{w.Name, work})...),
@@ -46,7 +68,7 @@ func TestRandom(t *testing.T) {
 	t.Log("runs with a Complete Job:", len(r.seen.completeRuns()))
 }
 
-// draw returns the operations of a round: four to seven different ones, which begin within 40 s.
+// draw returns the overlapping operations of a round: four to seven different ones, which begin within 40 s.
 func (r *run) draw(random *rand.Rand) (ops []func()) {
 	seconds := func(from, to int) time.Duration { return time.Duration(from+random.IntN(to-from+1)) * time.Second }
 	pick := func(from ...workload) workload { return from[random.IntN(len(from))] }

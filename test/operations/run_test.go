@@ -140,16 +140,24 @@ func (r *run) unrecovered() string {
 	if why := r.view.Load().unrecovered(); why != "" {
 		return why
 	}
+	for _, w := range r.workloads {
+		if why := r.disturbed(w); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// disturbed says what has recently been wrong with a workload's work or with its requests.
+func (r *run) disturbed(w workload) string {
 	now := boottime.Now()
 	recently := span{now - steady, now}
-	for _, w := range r.workloads {
-		if !w.Cron && longestGap(r.seen.work(w), recently).length() > steady/2 {
-			return w.Name + " does not work"
-		}
-		silence := longestGap(r.seen.answers(w), recently).length()
-		if w.Selector != "" && (r.lastFailure(w) > recently.from || silence > steady/2) {
-			return "requests to " + w.Name + " fail"
-		}
+	if !w.Cron && longestGap(r.seen.work(w), recently).length() > steady/2 {
+		return w.Name + " does not work"
+	}
+	silence := longestGap(r.seen.answers(w), recently).length()
+	if w.Selector != "" && (r.lastFailure(w) > recently.from || silence > steady/2) {
+		return "requests to " + w.Name + " fail"
 	}
 	return ""
 }
@@ -193,11 +201,9 @@ func (r *run) printEvidence() {
 	r.t.Logf("the operations:\n%s", strings.Join(r.diary, "\n"))
 	for _, w := range r.workloads {
 		var text strings.Builder
-		notes := r.seen.notesOf(w)
-		for first, i := 0, 0; i < len(notes) && w.singleton(); i++ {
-			if i+1 == len(notes) || notes[i+1].writer != notes[i].writer {
-				fmt.Fprintf(&text, "%s works for %v\n", notes[i].writer, span{notes[first].at, notes[i].at})
-				first = i + 1
+		if w.singleton() {
+			for _, t := range terms(r.seen.notesOf(w)) {
+				fmt.Fprintf(&text, "%s works for %v\n", t.writer, t.span)
 			}
 		}
 		r.t.Logf("the journal of %s:\n%s", w.Name, &text)

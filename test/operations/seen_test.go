@@ -107,7 +107,11 @@ func (s *seen) add(met []need, completeJobs []string) {
 // request calls a Service from a machine, on a new connection.
 func (s *seen) request(ctx context.Context, w workload, machine, address string) {
 	sent := boottime.Now()
-	err := get(ctx, machine, address)
+	limit := requestTime
+	if w.Patient {
+		limit += forwardWait
+	}
+	err := get(ctx, machine, address, limit)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
@@ -117,11 +121,17 @@ func (s *seen) request(ctx context.Context, w workload, machine, address string)
 	}
 }
 
-// requestTime is how long a client waits for its answer.
-const requestTime = 3 * time.Second
+const (
+	// requestTime is how long a client waits for its answer, and a patient one for its connection.
+	requestTime = 3 * time.Second
+	// forwardWait is how long the forwarder lets a connection wait by default.
+	forwardWait = 30 * time.Second
+)
 
-func get(ctx context.Context, machine, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+func get(ctx context.Context, machine, address string, limit time.Duration) error {
+	connecting, giveUp := context.WithTimeout(ctx, requestTime)
+	defer giveUp()
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address, nil)
 	if err != nil {
@@ -129,7 +139,8 @@ func get(ctx context.Context, machine, address string) error {
 	}
 	dial := netns.Dialer(netns.OfNode(machine), address)
 	transport := http.Transport{
-		DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return dial(ctx) },
+		DisableKeepAlives: true,
+		DialContext:       func(context.Context, string, string) (net.Conn, error) { return dial(connecting) },
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {

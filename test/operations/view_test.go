@@ -13,6 +13,8 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/testkit/netns"
 )
 
 // need is what a workload needs for one of its duties.
@@ -83,7 +85,8 @@ func accepts(ctx context.Context, pod corev1.Pod) bool {
 	if pod.Status.PodIP == "" {
 		return false
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(pod.Status.PodIP, fmt.Sprint(port)))
+	// No NetworkPolicy stops the Pod's own machine.
+	conn, err := netns.Dialer(netns.OfNode(pod.Spec.NodeName), net.JoinHostPort(pod.Status.PodIP, fmt.Sprint(port)))(ctx)
 	return err == nil && conn.Close() == nil
 }
 

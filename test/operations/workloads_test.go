@@ -16,9 +16,26 @@ type workload struct {
 	Important   bool
 	Gated, Cron bool
 	// Alone omits the second CronJob, which can do a run that the first has lost.
-	Alone        bool
-	StartSeconds int
-	Journal      string
+	Alone bool
+	// Patient clients wait for a hand-over, as docs/traffic.md expects behind the forwarder.
+	Patient bool
+	Journal string
+	traits
+}
+
+// traits are the ways in which users' apps and manifests differ.
+type traits struct {
+	// BusyBox replaces our app with the shell and the httpd of BusyBox.
+	BusyBox bool
+	// ByNumber means that the Service has the port's number as its targetPort, instead of the name.
+	ByNumber bool
+	// The app listens StartSeconds after its start. It closes its listener at the stop signal, and works
+	// for StopSeconds more.
+	StartSeconds, StopSeconds int
+	PreStopSeconds            int
+	CPULimit                  bool
+	// Policy adds the NetworkPolicy that docs/traffic.md asks for.
+	Policy bool
 }
 
 var (

@@ -4,10 +4,14 @@
 //	app work    works until SIGTERM
 //	app ask     works while its sidecar says that the Pod is active
 //	app job     works for 15 s, and also exits with code 0 if SIGTERM interrupts that
+//
+// It listens $START seconds after its start. At SIGTERM, it closes the listener, and works for $STOP
+// seconds more.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -42,12 +46,13 @@ func run(kind string) error {
 	if err != nil {
 		return err
 	}
-	server := http.Server{Addr: ":8080", ReadHeaderTimeout: time.Second,
-		Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
-	go func() { fail(server.ListenAndServe()) }()
+	go serve(ctx)
+	working, end := context.WithCancel(context.Background())
+	defer end()
+	context.AfterFunc(ctx, func() { time.AfterFunc(seconds("STOP"), end) })
 
 	// A writer is a Pod during one unbroken time of work.
-	for began := boottime.Now(); ctx.Err() == nil; time.Sleep(step) {
+	for began := boottime.Now(); working.Err() == nil; time.Sleep(step) {
 		if kind == "ask" && !active(ctx) {
 			began = boottime.Now()
 			continue
@@ -55,7 +60,7 @@ func run(kind string) error {
 		now, finished := boottime.Now(), "-"
 		if job := os.Getenv("JOB"); kind == "job" && now > began+jobTime {
 			finished = job[strings.LastIndex(job, "-")+1:]
-			stop()
+			end()
 		}
 		_, err := fmt.Fprintln(journal, int64(now), os.Getenv("WORKLOAD"),
 			fmt.Sprint(os.Getenv("HOSTNAME"), "/", began.Milliseconds()), finished)
@@ -64,6 +69,24 @@ func run(kind string) error {
 		}
 	}
 	return nil
+}
+
+func seconds(variable string) time.Duration {
+	d, err := time.ParseDuration(os.Getenv(variable) + "s")
+	if err != nil {
+		fail(err)
+	}
+	return d
+}
+
+func serve(ctx context.Context) {
+	server := http.Server{Addr: ":8080", ReadHeaderTimeout: time.Second,
+		Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
+	context.AfterFunc(ctx, func() { _ = server.Shutdown(context.Background()) })
+	time.Sleep(seconds("START"))
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		fail(err)
+	}
 }
 
 func active(ctx context.Context) bool {

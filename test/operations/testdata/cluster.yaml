@@ -7,3 +7,13 @@ apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata: {name: batch}
 value: 100
+---
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata: {name: ballast}
+value: -5
+---
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata: {name: queue}
+value: -10

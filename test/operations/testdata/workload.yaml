@@ -1,4 +1,5 @@
 # A template for the type workload, after docs/recipes.md.
+{{- define "port" }}{{ if .ByNumber }}8080{{ else }}http{{ end }}{{ end }}
 {{- define "pod" }}
       {
         metadata: {labels: {app: {{ .Name }}}, annotations: { {{ .Annotations }} }},
@@ -14,9 +15,21 @@
             labelSelector: {matchLabels: {app: {{ .Name }}}}, matchLabelKeys: [pod-template-hash]}],
           volumes: [{name: journal, hostPath: {path: {{ .Journal }}}}],
           containers: [{
-            name: app, image: "localhost/operations-app:1", command: [/app, {{ .Command }}],
+            name: app,
+            {{- if .BusyBox }}
+            image: "localhost/operations-busybox:1", command: [/usr/local/bin/busybox-server],
+            {{- else }}
+            image: "localhost/operations-app:1", command: [/app, {{ .Command }}],
+            {{- end }}
+            {{- if .CPULimit }}
+            resources: {requests: {cpu: 10m}, limits: {cpu: 500m}},
+            {{- end }}
+            {{- if .PreStopSeconds }}
+            lifecycle: {preStop: {sleep: {seconds: {{ .PreStopSeconds }}}}},
+            {{- end }}
             env: [
               {name: WORKLOAD, value: {{ .Name }}},
+              {name: START, value: "{{ .StartSeconds }}"}, {name: STOP, value: "{{ .StopSeconds }}"},
               {name: JOB, valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}}],
             ports: [{name: http, containerPort: 8080}],
             {{- if not .Cron }}
@@ -56,5 +69,17 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {name: {{ .Name }}}
-spec: {selector: { {{ .Selector }} }, ports: [{port: 80, targetPort: http}]}
+spec: {selector: { {{ .Selector }} }, ports: [{port: 80, targetPort: {{ template "port" . }}}]}
+{{- end }}
+{{- if .Policy }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: {{ .Name }}}
+spec:
+  podSelector: {matchLabels: {app: {{ .Name }}}}
+  ingress:
+  - ports: [{port: {{ template "port" . }}}, {port: 8484}]
+  - from: [{podSelector: {matchLabels: {app: {{ .Name }}}}}]
+    ports: [{port: 29000, endPort: 29999}]
 {{- end }}
