@@ -80,7 +80,8 @@ var _ = Describe("An app of apps that follows the documentation", Label("apps"),
 			GinkgoHelper()
 			for _, service := range []string{"gate", "active"} {
 				address := get(ctx, shop, "service/"+service, "{.spec.clusterIP}")
-				Eventually(ctx, testcluster.Run).WithArguments("", "nsenter", "--net="+node, "busybox", "wget", "-qO-", "-Yoff", address).
+				Eventually(ctx, testcluster.Run).
+					WithArguments("", "nsenter", "--net="+node, "busybox", "wget", "-qO-", "-Yoff", address).
 					Should(Equal(version), service)
 			}
 		}
