@@ -141,5 +141,5 @@ func (f file) layer() (v1.Layer, error) {
 	}
 	return tarball.LayerFromOpener(func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(out.Bytes())), nil
-	})
+	}, tarball.WithCompressedCaching) // the digest and the archive both need the compressed layer
 }
