@@ -42,6 +42,12 @@ echo ready >>"$LOG"
 sleep 600 & wait
 `
 
+const outlivesSIGTERM = lockFiles + `
+trap 'echo got SIGTERM >>"$LOG"' TERM
+echo ready >>"$LOG"
+while :; do sleep 1 & wait; done
+`
+
 var _ = Describe("A command under a CPU limit", func() {
 	niceness := func() int {
 		GinkgoHelper()
@@ -71,11 +77,11 @@ var _ = Describe("A command under a CPU limit", func() {
 
 	It("gets an event that names the limit if it restarts within a term", func(ctx SpecContext) {
 		s := sidecar("only", nodes(1), "--ttl=6s", "--stop-budget=3s", "--renew-interval=500ms")
-		c := newLockDir().start("only", sleeps, follow(s)...)
+		c := newLockDir().start("only", outlivesSIGTERM, follow(s)...)
 		c.expectReady(ctx)
-		// A stopped guard stands for one without CPU time. Its keeper ends the command, and reports that.
+		// A stopped guard stands for one without CPU time. Its keeper then stops the command.
 		Expect(c.Signal(syscall.SIGSTOP)).To(Succeed())
-		Eventually(c.running).WithContext(ctx).Should(BeFalse())
+		Eventually(c.readLog).WithContext(ctx).Should(ContainSubstring("got SIGTERM"))
 		Expect(c.Signal(syscall.SIGCONT)).To(Succeed())
 		Eventually(c.tokens).WithContext(ctx).Should(HaveLen(2))
 		Eventually(s.Output).WithContext(ctx).Should(MatchRegexp("CommandRestarted.*CPU limit"))
