@@ -130,8 +130,8 @@ func (c Cluster) podLimits(plain, injected *corev1.Pod) (out []podplan.Finding) 
 	return out
 }
 
-// quotas finds a quota that has room for the workload's Pods, or for one more, only without
-// podlease's containers. It ignores quotas with scopes.
+// quotas finds a quota that podlease's containers count towards, and that has no room for all Pods of
+// the workload, or for the next one. It ignores quotas with scopes.
 func (w Workload) quotas(c Cluster, plain, injected *corev1.Pod) (out []podplan.Finding) {
 	for _, q := range within(w.Namespace, c.Quotas) {
 		if len(q.Spec.Scopes) > 0 || q.Spec.ScopeSelector != nil {
@@ -142,15 +142,15 @@ func (w Workload) quotas(c Cluster, plain, injected *corev1.Pod) (out []podplan.
 			_, with := chargeOf(injected, key)
 			hard, free := q.Spec.Hard[key], q.Spec.Hard[key].DeepCopy()
 			free.Sub(q.Status.Used[key])
-			onlyWithout := func(pods int32, room resource.Quantity) bool {
-				each := room.AsApproximateFloat64() / float64(pods)
-				return without.AsApproximateFloat64() <= each && each < with.AsApproximateFloat64()
-			}
+			all := with.DeepCopy()
+			all.Mul(int64(w.replicas))
 			var room string
 			switch {
-			case w.replicas > 1 && onlyWithout(w.replicas, hard):
+			case with.Cmp(without) == 0:
+				continue
+			case w.replicas > 1 && hard.Cmp(all) < 0:
 				room = fmt.Sprintf("allows %s of %s, which is too little for %d Pods", &hard, key, w.replicas)
-			case onlyWithout(1, free):
+			case free.Cmp(with) < 0:
 				room = fmt.Sprintf("has %s of %s left, which is too little for another Pod", &free, key)
 			default:
 				continue

@@ -35,6 +35,7 @@ func TestSizesThatTheNamespaceRefusesAreNamed(t *testing.T) {
 		"a quota for the next Pod": {app: app,
 			quota: "{spec: {hard: {requests.memory: 1Gi}}, status: {used: {requests.memory: 800Mi}}}",
 			want:  "has 224Mi of requests.memory left"},
+		"a full quota": {app: app, quota: "{spec: {hard: {cpu: 2}}, status: {used: {cpu: 2}}}", want: "has 0 of cpu left"},
 		"a quota with the defaults of a LimitRange": {limit: "{type: Container, default: {cpu: 400m}}",
 			quota: "spec: {hard: {cpu: 1}}", want: "from 400m to 750m"},
 		"a quota for other Pods": {app: app, quota: "spec: {hard: {cpu: 1}, scopes: [Terminating]}"},
