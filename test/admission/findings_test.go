@@ -20,7 +20,9 @@ import (
 func templateWithMode(mode string) corev1.PodTemplateSpec {
 	p := pod("mode", mode)
 	p.Labels = map[string]string{"app": "web"}
-	return corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: p.Labels, Annotations: p.Annotations}, Spec: p.Spec}
+	return corev1.PodTemplateSpec{
+		ObjectMeta: metav1.ObjectMeta{Labels: p.Labels, Annotations: p.Annotations}, Spec: p.Spec,
+	}
 }
 
 var _ = Describe("The check at apply", func() {
@@ -61,7 +63,8 @@ var _ = DescribeTable("The review names a LimitRange exactly if the API server r
 		Expect(yaml.UnmarshalStrict([]byte("["+limit+"]"), &limits.Spec.Limits)).To(Succeed())
 		Expect(objects.Create(ctx, limits.DeepCopy())).To(Succeed()) // the review gets it as a manifest has it
 
-		w, _ := review.AsWorkload(&appsv1.Deployment{ObjectMeta: in(ns, "web"), Spec: appsv1.DeploymentSpec{Template: template}})
+		d := &appsv1.Deployment{ObjectMeta: in(ns, "web"), Spec: appsv1.DeploymentSpec{Template: template}}
+		w, _ := review.AsWorkload(d)
 		findings := review.CheckOffline(w, review.Cluster{LimitRanges: []*corev1.LimitRange{limits}}).Findings
 		named := slices.ContainsFunc(findings, func(f podplan.Finding) bool { return f.Kind == podplan.SizeRefused })
 		Expect(named).To(Equal(isRefused), "%q", findings)

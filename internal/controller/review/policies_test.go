@@ -77,7 +77,8 @@ func TestClientsNeedThePortToWhichTheirServiceLeads(t *testing.T) {
 
 func TestPolicyThatOmitsAPortIsNamed(t *testing.T) {
 	in := func(client, port string) string {
-		return fmt.Sprintf("{ingress: [{from: [{podSelector: {matchLabels: {app: %s}}}], ports: [{port: %s}]}]}", client, port)
+		return fmt.Sprintf("{ingress: [{from: [{podSelector: {matchLabels: {app: %s}}}], ports: [{port: %s}]}]}",
+			client, port)
 	}
 	const out = "{podSelector: {matchLabels: {app: web}}, policyTypes: [Egress], egress: [{ports: [{port: %s}]}]}"
 	const closed, omits = podplan.ClientPortClosed, podplan.PolicyOmitsPort
@@ -129,8 +130,8 @@ func connects(policies []*networkingv1.NetworkPolicy, from, to *corev1.Pod, port
 		selector, _ := metav1.LabelSelectorAsSelector(s)
 		return selector.Matches(labels.Set(pod.Labels))
 	}
-	permits := func(peers []networkingv1.NetworkPolicyPeer, ports []networkingv1.NetworkPolicyPort, peer *corev1.Pod) bool {
-		isPeer := func(p networkingv1.NetworkPolicyPeer) bool { return selects(p.PodSelector, peer) }
+	permits := func(peers []networkingv1.NetworkPolicyPeer, ports []networkingv1.NetworkPolicyPort, pod *corev1.Pod) bool {
+		isPeer := func(p networkingv1.NetworkPolicyPeer) bool { return selects(p.PodSelector, pod) }
 		isPort := func(p networkingv1.NetworkPolicyPort) bool {
 			return p.Port.IntVal == port || slices.ContainsFunc(to.Spec.Containers[0].Ports, func(c corev1.ContainerPort) bool {
 				return c.Name != "" && c.Name == p.Port.StrVal && c.ContainerPort == port
@@ -215,7 +216,8 @@ func TestMissingPolicyReplacesNoOtherOne(t *testing.T) {
 	c := withPolicies(t, serviceTo("8080"), "{ingress: [{ports: [{port: http}]}]}")
 	c.Policies[0].Name = "orders-podlease"
 	got := w.MissingPolicies(c)
-	if len(got) != 1 || got[0].Name != "orders-podlease-2" || got[0].Spec.PodSelector.MatchLabels[annotations.Injected] == "" {
+	if len(got) != 1 || got[0].Name != "orders-podlease-2" ||
+		got[0].Spec.PodSelector.MatchLabels[annotations.Injected] == "" {
 		t.Errorf("policies %v, want orders-podlease-2 for injected Pods", got)
 	}
 }

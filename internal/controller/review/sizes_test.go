@@ -31,7 +31,8 @@ func TestSizesThatTheNamespaceRefusesAreNamed(t *testing.T) {
 			want: "with podlease's containers it has the cpu request 550m"},
 		"the app alone is too large": {app: app, limit: "{type: Pod, max: {cpu: 100m}}"},
 		"a quota for all replicas": {app: app, quota: "spec: {hard: {limits.cpu: 1}}",
-			want: "allows 1 of limits.cpu, which is too little for 2 Pods: podlease's containers raise each Pod from 200m to 550m"},
+			want: "allows 1 of limits.cpu, which is too little for 2 Pods: " +
+				"podlease's containers raise each Pod from 200m to 550m"},
 		"a quota for the next Pod": {app: app,
 			quota: "{spec: {hard: {requests.memory: 1Gi}}, status: {used: {requests.memory: 800Mi}}}",
 			want:  "has 224Mi of requests.memory left"},
