@@ -112,8 +112,8 @@ sidecar:
   fencing: ""
   # -- Default of the annotation podlease.io/log-level.
   logLevel: ""
-  # -- Default of the annotation podlease.io/cpu, used as request and limit.
-  cpu: 100m
+  # -- Default of the annotation podlease.io/cpu, used as request and limit. Empty: a request of 100m, which is a limit too only if all other containers of the Pod have one.
+  cpu: ""
   # -- Default of the annotation podlease.io/memory, used as request and limit.
   memory: 64Mi
   # -- Default of the annotation podlease.io/forward-wait.
@@ -144,7 +144,7 @@ quorums:
 
 # Defaults for each quorum.
 quorumDefaults:
-  # -- Your own Redis nodes, as host:port or URL.
+  # -- Your own Redis nodes, as host:port or URL. The default port is 6379.
   nodes: []
   # -- The former `nodes`, if they name the same servers by other addresses. Old and new Pods may then run together.
   sameAs: []
@@ -186,7 +186,7 @@ quorumDefaults:
       size: 1Gi
       # -- Empty: the cluster's default.
       storageClassName: ""
-    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. Set it to the quarantine plus 14 s, in which sidecars find the new Pod. The chart uses at least 4 s more than the quarantine.
+    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. The chart uses at least 4 s more than the quarantine. A deleted Pod keeps serving for what this time lacks to the quarantine plus 39 s, in which sidecars find a new Pod despite a DNS cache of 30 s.
     minReadySeconds: 45
     # -- Place the Redis Pods of a quorum on different Kubernetes nodes: `soft` (if possible) or `hard` (always).
     antiAffinity: soft

@@ -19,7 +19,6 @@ data:
       pullPolicy: IfNotPresent
       quarantine: ""
       defaults:
-        cpu: "100m"
         memory: "64Mi"
     quorums:
       default:

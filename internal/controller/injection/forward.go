@@ -31,7 +31,7 @@ func (i *injector) forwarder() corev1.Container {
 			fmt.Sprintf("--max-connections=%d", i.maxConnections()), "--max-wait=" + i.Set.Value(annotations.ForwardWait),
 		},
 		Env:                      []corev1.EnvVar{podIP(), i.controlListen()},
-		Resources:                guaranteed(i.Set.ForwardCPU, i.Set.ForwardMemory),
+		Resources:                i.sized(annotations.ForwardCPU, i.Set.ForwardCPU, i.Set.ForwardMemory),
 		RestartPolicy:            new(corev1.ContainerRestartPolicyAlways),
 		SecurityContext:          i.securityContext(),
 		TerminationMessagePath:   corev1.TerminationMessagePathDefault,

@@ -1,7 +1,6 @@
 package injection_test
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +63,7 @@ func TestSidecar(t *testing.T) {
 		c.LivenessProbe.HTTPGet.Path != "/livez" {
 		t.Error("wrong probes")
 	}
-	if !reflect.DeepEqual(c.Resources.Requests, c.Resources.Limits) || c.Resources.Limits.Memory().String() != "64Mi" {
+	if c.Resources.Requests.Memory().String() != "64Mi" || c.Resources.Limits.Memory().String() != "64Mi" {
 		t.Errorf("resources %+v", c.Resources)
 	}
 	if c.SecurityContext.RunAsUser != nil {

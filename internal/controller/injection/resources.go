@@ -1,24 +1,39 @@
 package injection
 
 import (
+	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	podresources "k8s.io/component-helpers/resource"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 func (i *injector) resources() corev1.ResourceRequirements {
-	return guaranteed(i.Set.CPU, i.Set.Memory)
+	return i.sized(annotations.CPU, i.Set.CPU, i.Set.Memory)
 }
 
-// guaranteed returns equal requests and limits. Otherwise a Guaranteed Pod would become Burstable,
-// and quotas on limits would refuse it.
-func guaranteed(cpu, memory resource.Quantity) corev1.ResourceRequirements {
-	list := func() corev1.ResourceList {
-		return corev1.ResourceList{corev1.ResourceCPU: cpu.DeepCopy(), corev1.ResourceMemory: memory.DeepCopy()}
+// sized returns equal requests and limits. Otherwise a Guaranteed Pod would become Burstable, and a
+// quota on limits would refuse it. Neither can happen if another container has no CPU limit. There,
+// a CPU limit would only slow the Pod down, so it needs a value for cpuKey.
+func (i *injector) sized(cpuKey string, cpu, memory resource.Quantity) corev1.ResourceRequirements {
+	requests := corev1.ResourceList{corev1.ResourceCPU: cpu, corev1.ResourceMemory: memory}
+	r := corev1.ResourceRequirements{Requests: requests.DeepCopy(), Limits: requests.DeepCopy()}
+	others := slices.Concat(i.Pod.Spec.InitContainers, i.Pod.Spec.Containers)
+	if slices.ContainsFunc(others, lacksCPULimit) && !i.Set.Given(cpuKey) {
+		delete(r.Limits, corev1.ResourceCPU)
 	}
-	return corev1.ResourceRequirements{Requests: list(), Limits: list()}
+	return r
+}
+
+// lacksCPULimit reports whether a container of the user has no CPU limit. The API server has already
+// added the defaults of LimitRanges. A limit of 0 counts as a limit, because a quota accepts it.
+func lacksCPULimit(c corev1.Container) bool {
+	_, limited := c.Resources.Limits[corev1.ResourceCPU]
+	return !limited && !podview.IsAdded(c)
 }
 
 // goMemoryLimit makes Go collect garbage before the container reaches its limit.

@@ -68,6 +68,12 @@ type Set struct {
 // Value returns the value of a key, so that a setting needs no field of its own.
 func (s *Set) Value(key string) string { return ValueIn(s.values, key) }
 
+// Given reports whether the Pod or the installation sets a key.
+func (s *Set) Given(key string) bool {
+	_, ok := s.values[key]
+	return ok
+}
+
 // Flags returns the sidecar's flags that the Pod or the installation sets, in the order of the
 // documentation.
 func (s *Set) Flags() []string {

@@ -12,6 +12,8 @@ const (
 	memoryPattern   = `^[0-9]{1,9}(\.[0-9]{1,9})?([KMG]i?|k)?$`
 )
 
+const defaultCPULimit = "Without a value, it has no limit if another container has none."
+
 // table is the source of the validation, the documentation and the chart's schema.
 var table = []Key{
 	{
@@ -161,7 +163,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.CPU, Author: User, Builtin: "100m", Chart: "cpu",
-		Meaning: "The CPU request and limit of the sidecar.",
+		Meaning: "The CPU request and limit of the sidecar. " + defaultCPULimit,
 		Allowed: "a quantity of at least `1m`", Pattern: cpuPattern, check: quantityFrom("1m"),
 	},
 	{
@@ -182,7 +184,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.ForwardCPU, Author: User, Builtin: "250m", Chart: "forwardCPU",
-		Meaning: "The CPU request and limit of the forwarder. It uses at most one CPU.",
+		Meaning: "The CPU request and limit of the forwarder. It uses at most one CPU. " + defaultCPULimit,
 		Allowed: "a quantity of at least `1m`", Pattern: cpuPattern, check: quantityFrom("1m"),
 	},
 	{
