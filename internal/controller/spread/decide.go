@@ -5,35 +5,34 @@ package spread
 
 import (
 	"slices"
+	"time"
 
-	"github.com/go-logr/logr"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/podlease/podlease/internal/pod/placement"
 )
 
-// leastNodes is the smallest quorum that keeps its leases while one node restarts.
-const leastNodes = 3
+const (
+	// leastNodes is the smallest quorum that keeps its leases while one node restarts.
+	leastNodes = 3
+	// The pause after an eviction without success doubles from firstPause to longestPause.
+	firstPause, longestPause = 10 * time.Minute, 24 * time.Hour
+)
 
 // quorum is the state of one StatefulSet of Redis Pods.
 type quorum struct {
 	set  *appsv1.StatefulSet
 	pods []*corev1.Pod
-	// usable are the sorted names of the Kubernetes nodes that accept such a Pod.
-	usable []string
+	// usable are the machines that accept such a Pod, by name.
+	usable map[string]machine
 }
 
-// accepts reports whether the scheduler may put the Pod on a node that matches its nodeSelector.
-func accepts(node *corev1.Node, pod *corev1.PodSpec) bool {
-	repels := func(taint corev1.Taint) bool {
-		return taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.ContainsFunc(pod.Tolerations,
-			func(t corev1.Toleration) bool { return t.ToleratesTaint(logr.Discard(), &taint, false) })
-	}
-	return !node.Spec.Unschedulable && !slices.ContainsFunc(node.Spec.Taints, repels) &&
-		slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		})
+// scheduled reports whether all Pods exist, and each has a machine.
+func (q quorum) scheduled() bool {
+	return q.set.Spec.Replicas != nil && len(q.pods) == int(*q.set.Spec.Replicas) &&
+		!slices.ContainsFunc(q.pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName == "" })
 }
 
 // settled reports whether all Pods are up to date and Ready. A Redis Pod is Ready only after its
@@ -46,48 +45,51 @@ func (q quorum) settled() bool {
 				return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 			})
 	}
-	return len(q.pods) >= leastNodes && q.set.Spec.Replicas != nil && len(q.pods) == int(*q.set.Spec.Replicas) &&
+	return len(q.pods) >= leastNodes && q.scheduled() &&
 		q.set.Status.ObservedGeneration == q.set.Generation && !slices.ContainsFunc(q.pods, busy)
 }
 
-// crowded returns a Pod that shares its machine with another one, or nil.
-func crowded(pods []*corev1.Pod) *corev1.Pod {
+// crowded returns the Pods that share their machine with an earlier one.
+func (q quorum) crowded() (pods []*corev1.Pod) {
 	var placed []placement.Pod
-	for _, pod := range pods {
-		placed = append(placed, placement.Pod{Name: pod.Name, Node: pod.Spec.NodeName})
+	byName := map[string]*corev1.Pod{}
+	for _, pod := range q.pods {
+		placed, byName[pod.Name] = append(placed, placement.Pod{Name: pod.Name, Node: pod.Spec.NodeName}), pod
 	}
-	shared := placement.Find(placed)
-	if len(shared) == 0 {
-		return nil
+	for _, shared := range placement.Find(placed) {
+		pods = append(pods, byName[shared.Name])
 	}
-	return pods[slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod.Name == shared[0].Name })]
+	return pods
 }
 
-// free returns the usable machines without a Pod of the quorum.
-func (q quorum) free() []string {
-	return slices.DeleteFunc(slices.Clone(q.usable), func(node string) bool {
-		return slices.ContainsFunc(q.pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName == node })
-	})
-}
-
-// attempt has the machines that were free at the last eviction. While the same ones are free, the Pod
-// has landed beside another one again, and would do so once more.
-type attempt []string
-
-// next returns the Pod to evict, or nil, and what to remember without an eviction. It waits for the
-// drain of a machine with a Redis Pod, which needs the disruption budget for itself.
-func (q quorum) next(last attempt) (*corev1.Pod, attempt) {
-	free := q.free()
-	unusable := func(pod *corev1.Pod) bool { return !slices.Contains(q.usable, pod.Spec.NodeName) }
-	switch {
-	case !q.settled():
-		return nil, last
-	case crowded(q.pods) == nil, len(free) == 0:
-		return nil, nil
-	case slices.Equal(free, last):
-		return nil, last
-	case slices.ContainsFunc(q.pods, unusable):
-		return nil, nil
+// targets returns the usable machines without a Pod of the quorum that no eviction has tried. It
+// returns none during the drain of a machine with a Redis Pod, which needs the disruption budget for
+// itself.
+func (q quorum) targets(failed attempts) []string {
+	free := sets.KeySet(q.usable).Difference(failed.machines)
+	for _, pod := range q.pods {
+		if _, usable := q.usable[pod.Spec.NodeName]; !usable {
+			return nil
+		}
+		free.Delete(pod.Spec.NodeName)
 	}
-	return crowded(q.pods), nil
+	return free.UnsortedList()
 }
+
+// attempts are the evictions since the quorum's placement last improved. A Pod that lands beside
+// another one again has a reason that the controller does not see, such as a local volume. Each new
+// machine of an autoscaler would then cost another restart.
+type attempts struct {
+	crowded  int              // how many Pods shared a machine at the last eviction
+	machines sets.Set[string] // among which the scheduler could choose
+	pause    time.Duration    // after the last eviction
+	last     time.Time
+}
+
+// with returns the attempts after one more eviction.
+func (a attempts) with(crowded int, machines []string, now time.Time) attempts {
+	return attempts{crowded, a.machines.Union(sets.New(machines...)), min(max(2*a.pause, firstPause), longestPause), now}
+}
+
+// pauses reports whether the next eviction has to wait.
+func (a attempts) pauses(now time.Time) bool { return now.Before(a.last.Add(a.pause)) }

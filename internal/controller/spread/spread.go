@@ -27,8 +27,10 @@ import (
 const (
 	// interval is the time between two checks, and the limit for one.
 	interval = 30 * time.Second
-	// pageSize bounds the memory for one reply of the API server, in Kubernetes nodes.
+	// pageSize bounds the memory for one reply of the API server, in objects.
 	pageSize = 50
+	// mostExamined bounds the machines whose Pods one check lists.
+	mostExamined = 10
 )
 
 // Spreader evicts one Redis Pod of a quorum at a time, if its StatefulSet has podlease.io/spread.
@@ -44,7 +46,7 @@ type Spreader struct {
 	Events    events.EventRecorder
 	Log       logr.Logger
 
-	last attempt
+	failed attempts
 }
 
 // Start checks the quorum until ctx ends.
@@ -68,19 +70,32 @@ func (s *Spreader) check(ctx context.Context) (err error) {
 	if q.pods, err = s.podsOf(ctx, q.set); err != nil {
 		return err
 	}
-	if crowded(q.pods) != nil {
-		if q.usable, err = s.usableNodes(ctx, &q.set.Spec.Template.Spec); err != nil {
-			return err
-		}
+	crowded := q.crowded()
+	if q.scheduled() && len(crowded) < s.failed.crowded {
+		s.failed = attempts{}
 	}
-	var pod *corev1.Pod
-	if pod, s.last = q.next(s.last); pod == nil {
+	if len(crowded) == 0 || !q.settled() || s.failed.pauses(time.Now()) {
 		return nil
+	}
+	pod := crowded[0]
+	if q.usable, err = s.usableMachines(ctx, &corev1.Pod{Spec: q.set.Spec.Template.Spec}); err != nil {
+		return err
+	}
+	targets, err := s.skipFull(ctx, q, q.targets(s.failed), pod)
+	if len(targets) == 0 {
+		return err
+	}
+	if safe, err := s.mayReturn(ctx, q.usable[pod.Spec.NodeName], pod); !safe {
+		return err
 	}
 	if safe, err := s.toleratesRestart(ctx, q); !safe {
 		return err
 	}
-	return s.evict(ctx, pod, q.free())
+	evicted, err := s.evict(ctx, pod, targets[0])
+	if evicted {
+		s.failed = s.failed.with(len(crowded), targets, time.Now())
+	}
+	return err
 }
 
 func (s *Spreader) podsOf(ctx context.Context, set *appsv1.StatefulSet) (pods []*corev1.Pod, err error) {
@@ -98,23 +113,73 @@ func (s *Spreader) podsOf(ctx context.Context, set *appsv1.StatefulSet) (pods []
 	return pods, nil
 }
 
-func (s *Spreader) usableNodes(ctx context.Context, pod *corev1.PodSpec) (names []string, err error) {
+func (s *Spreader) usableMachines(ctx context.Context, pod *corev1.Pod) (map[string]machine, error) {
+	usable, selected := map[string]machine{}, client.MatchingLabels(pod.Spec.NodeSelector)
 	for next := ""; ; {
 		var page corev1.NodeList
-		err := s.Live.List(ctx, &page, client.MatchingLabels(pod.NodeSelector), client.Limit(pageSize), client.Continue(next))
-		if err != nil {
+		if err := s.Live.List(ctx, &page, selected, client.Limit(pageSize), client.Continue(next)); err != nil {
 			return nil, fmt.Errorf("list Kubernetes nodes: %w", err)
 		}
 		for i := range page.Items {
-			if accepts(&page.Items[i], pod) {
-				names = append(names, page.Items[i].Name)
+			if m := machineOf(&page.Items[i]); m.accepts(pod) {
+				usable[m.name] = m
 			}
 		}
 		if next = page.Continue; next == "" {
-			slices.Sort(names)
-			return names, nil
+			return usable, nil
 		}
 	}
+}
+
+// eachPodOn calls visit for the Pods of a machine. With an empty name, these are the Pods that wait
+// for a machine.
+func (s *Spreader) eachPodOn(ctx context.Context, node string, visit func(*corev1.Pod)) error {
+	selected := client.MatchingFields{"spec.nodeName": node}
+	for next := ""; ; {
+		var page corev1.PodList
+		if err := s.Live.List(ctx, &page, selected, client.Limit(pageSize), client.Continue(next)); err != nil {
+			return fmt.Errorf("list the Pods with spec.nodeName %q: %w", node, err)
+		}
+		for i := range page.Items {
+			visit(&page.Items[i])
+		}
+		if next = page.Continue; next == "" {
+			return nil
+		}
+	}
+}
+
+// skipFull returns the targets from the first one that has room for the Pod. It examines only some,
+// in the random order of the targets, so a later check examines others.
+func (s *Spreader) skipFull(ctx context.Context, q quorum, targets []string, pod *corev1.Pod) ([]string, error) {
+	for n, name := range targets[:min(len(targets), mostExamined)] {
+		left := q.usable[name].empty()
+		if err := s.eachPodOn(ctx, name, left.take); err != nil {
+			return nil, err
+		}
+		if left.fits(pod) {
+			return targets[n:], nil
+		}
+	}
+	return nil, nil
+}
+
+// mayReturn reports whether the Pod's place stays free after an eviction, in case that the scheduler
+// puts the Pod nowhere else.
+func (s *Spreader) mayReturn(ctx context.Context, m machine, pod *corev1.Pod) (bool, error) {
+	old := place{m, m.empty(), m.empty()}
+	err := s.eachPodOn(ctx, m.name, func(other *corev1.Pod) {
+		old.now.take(other)
+		if client.ObjectKeyFromObject(other) != client.ObjectKeyFromObject(pod) {
+			old.afterEviction.take(other)
+		}
+	})
+	if err != nil {
+		return false, err
+	}
+	free := old.afterEviction.fits(pod)
+	err = s.eachPodOn(ctx, "", func(waiting *corev1.Pod) { free = free && !old.attracts(waiting) })
+	return free && err == nil, err
 }
 
 // toleratesRestart knows more than the Ready conditions, which outlast a dead machine by about 50 s.
@@ -139,20 +204,19 @@ func (s *Spreader) toleratesRestart(ctx context.Context, q quorum) (bool, error)
 }
 
 // evict leaves the last word to the disruption budget, because a drain may begin at the same moment.
-func (s *Spreader) evict(ctx context.Context, pod *corev1.Pod, free []string) error {
+func (s *Spreader) evict(ctx context.Context, pod *corev1.Pod, target string) (evicted bool, err error) {
 	samePod := &metav1.Preconditions{UID: &pod.UID}
-	err := s.Live.SubResource("eviction").Create(ctx, pod,
+	err = s.Live.SubResource("eviction").Create(ctx, pod,
 		&policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{Preconditions: samePod}})
 	switch {
 	case apierrors.IsTooManyRequests(err), apierrors.IsConflict(err), apierrors.IsNotFound(err):
-		return nil // the next check decides again
+		return false, nil // the next check decides again
 	case err != nil:
-		return fmt.Errorf("evict Pod %s/%s: %w", pod.Namespace, pod.Name, err)
+		return false, fmt.Errorf("evict Pod %s/%s: %w", pod.Namespace, pod.Name, err)
 	}
-	s.last = free
-	s.Log.Info("redis pod evicted", "pod", pod.Name, "node", pod.Spec.NodeName, "freeNodes", len(free))
+	s.Log.Info("redis pod evicted", "pod", pod.Name, "node", pod.Spec.NodeName, "freeNode", target)
 	s.Events.Eventf(pod, nil, corev1.EventTypeNormal, "RedisPodMoved", "Evict",
 		"The controller evicts the Pod, because it shares node %s with another Redis Pod of its quorum, and node %s has none",
-		pod.Spec.NodeName, free[0])
-	return nil
+		pod.Spec.NodeName, target)
+	return true, nil
 }
