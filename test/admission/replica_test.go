@@ -120,16 +120,24 @@ type replica struct {
 // ready.
 func startReplica(ctx context.Context, flags ...string) *replica {
 	GinkgoHelper()
+	r := launchReplica(token(ctx, system, "podlease-controller", nil), flags...)
+	Eventually(r.ready).WithContext(ctx).Should(Succeed(), r.process.Output)
+	r.endpoint.Store(true)
+	return r
+}
+
+// launchReplica starts a controller, and needs no API server for that.
+func launchReplica(token string, flags ...string) *replica {
+	GinkgoHelper()
 	r := &replica{}
 	for _, p := range []*int{&r.webhook, &r.health, &r.metrics} {
 		var err error
 		*p, err = child.FreePort()
 		Expect(err).NotTo(HaveOccurred())
 	}
-	credentials := "token: " + token(ctx, system, "podlease-controller", nil)
 	args := append([]string{
 		"--config=" + controllerConfig(), "--namespace=" + system,
-		"--kubeconfig=" + sidecartest.File(GinkgoTB(), server.Kubeconfig(credentials)),
+		"--kubeconfig=" + sidecartest.File(GinkgoTB(), server.Kubeconfig("token: "+token)),
 		"--webhook-listen=" + r.webhookAddr(),
 		"--health-listen=127.0.0.1:" + strconv.Itoa(r.health),
 		"--metrics-listen=127.0.0.1:" + strconv.Itoa(r.metrics),
@@ -142,8 +150,6 @@ func startReplica(ctx context.Context, flags ...string) *replica {
 	Expect(err).NotTo(HaveOccurred())
 	replicas = append(replicas, r)
 	service.add(r)
-	Eventually(r.ready).WithContext(ctx).Should(Succeed(), r.process.Output)
-	r.endpoint.Store(true)
 	return r
 }
 

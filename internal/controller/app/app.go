@@ -5,8 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -19,15 +18,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -46,9 +46,6 @@ import (
 	"github.com/podlease/podlease/internal/pod/pauses"
 )
 
-// leaseName is the Lease that decides which replica runs the reconcilers.
-const leaseName = "podlease-controller"
-
 // shutdownTimeout limits how long the process waits for open requests and reconcilers when it
 // stops.
 const shutdownTimeout = 30 * time.Second
@@ -63,9 +60,16 @@ type app struct {
 	manager    manager.Manager
 	live       client.Client
 	keeper     *certificates.Keeper
-	namespaces *tenants.Namespaces
+	minor      int // of the API server's version
+	bindings   map[string]cache.Cache
+	quorums    map[string]tenants.Quorum // without their Users
+	namespaces *tenants.Namespaces       // for the webhooks, which only read
+	machines   *machines.Controller
 	pauses     roles.Pauses
 	caches     []kindCache
+	handlers   handlers
+	term       atomic.Pointer[term] // the current or the next one
+	started    atomic.Bool          // all parts exist
 	draining   atomic.Bool
 }
 
@@ -84,11 +88,22 @@ func Run(ctx context.Context, opt *config.Options, version string, out *logging.
 	if err := a.connect(); err != nil {
 		return err
 	}
-	for _, step := range []func() error{a.newManager, a.addNamespaces, a.addPauses, a.addControllers, a.addServers} {
+	stopHealth, err := a.serveHealth(ctx)
+	if err != nil {
+		return err
+	}
+	defer stopHealth()
+	if err := a.waitForAPIServer(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	for _, step := range []func() error{
+		a.newManager, a.addIndexes, a.addNamespaces, a.addPauses, a.addMachines, a.addTerms, a.addServers,
+	} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
+	a.started.Store(true)
 	logger.Info("starting", "version", a.version, "quorums", len(opt.File.Quorums))
 	return a.run(ctx)
 }
@@ -130,38 +145,17 @@ func newScheme() *runtime.Scheme {
 	return s
 }
 
-func (a *app) connect() error {
-	var err error
-	if a.Kubeconfig != "" {
-		a.rest, err = clientcmd.BuildConfigFromFlags("", a.Kubeconfig)
-	} else {
-		a.rest, err = rest.InClusterConfig()
-	}
-	if err != nil {
-		return fmt.Errorf("configure the connection to the API server: %w", err)
-	}
-	a.rest.UserAgent = config.Program + "/" + a.version
-	a.rest.QPS, a.rest.Burst = 100, 200
-	a.live, err = client.New(a.rest, client.Options{Scheme: a.scheme})
-	if err != nil {
-		return fmt.Errorf("create a client for the API server: %w", err)
-	}
-	return nil
-}
-
 func (a *app) newManager() error {
 	a.keeper = a.newKeeper()
 	var err error
 	a.manager, err = ctrl.NewManager(a.rest, ctrl.Options{
-		Scheme:                        a.scheme,
-		Logger:                        a.log,
-		Cache:                         a.cacheOptions(),
-		Metrics:                       server.Options{BindAddress: "0"}, // see addServers
-		LeaderElection:                a.LeaderElection,
-		LeaderElectionID:              leaseName,
-		LeaderElectionNamespace:       a.Namespace,
-		LeaderElectionReleaseOnCancel: true,
-		GracefulShutdownTimeout:       new(shutdownTimeout),
+		Scheme:                  a.scheme,
+		Logger:                  a.log,
+		Cache:                   a.cacheOptions(),
+		MapperProvider:          func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return a.live.RESTMapper(), nil },
+		Metrics:                 server.Options{BindAddress: "0"},                     // see addServers
+		Controller:              ctrlconfig.Controller{SkipNameValidation: new(true)}, // each term repeats the names
+		GracefulShutdownTimeout: new(shutdownTimeout),
 	})
 	if err != nil {
 		return fmt.Errorf("create the controller manager: %w", err)
@@ -186,74 +180,62 @@ func (a *app) newKeeper() *certificates.Keeper {
 	return k
 }
 
-// kubernetesMinor returns the minor version of the API server.
-func (a *app) kubernetesMinor() (int, error) {
-	d, err := discovery.NewDiscoveryClientForConfig(a.rest)
-	if err != nil {
-		return 0, fmt.Errorf("create a client for the API server: %w", err)
-	}
-	v, err := d.ServerVersion()
-	if err != nil {
-		return 0, fmt.Errorf("ask the API server for its version: %w", err)
-	}
-	minor, err := strconv.Atoi(strings.TrimRight(v.Minor, "+"))
-	if err != nil {
-		return 0, fmt.Errorf("the API server's minor version %q is not a number", v.Minor)
-	}
-	return minor, nil
-}
-
 func (a *app) addPauses() (err error) {
 	a.pauses.Records, err = a.cacheOf(&corev1.ConfigMap{}, "", pauses.ConfigMap, roles.TrimPauses)
 	return err
 }
 
-func (a *app) addControllers() error {
-	c, role := a.manager.GetClient(), a.File.RoleLabel
-	events := a.manager.GetEventRecorder(config.Program)
-	deadMachines := &machines.Controller{Cached: c, Live: a.live, RoleLabel: role, Events: events,
-		Log: a.log.WithName("machines")}
-	if a.Heartbeats { // otherwise it knows only what Kubernetes says about Pods
-		if err := deadMachines.SetupWithManager(a.manager); err != nil {
-			return err
-		}
+// addMachines follows the heartbeats in every replica. Without them, the controller knows only what
+// Kubernetes says about Pods.
+func (a *app) addMachines() error {
+	a.machines = &machines.Controller{Cached: a.manager.GetClient(), Live: a.live, RoleLabel: a.File.RoleLabel,
+		Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("machines")}
+	if !a.Heartbeats {
+		return nil
 	}
-	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, Machines: deadMachines, RoleLabel: role,
-		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: a.namespaces.MayUse}, Events: events,
-		Log: a.log.WithName("roles")}
-	missing := &audits.MissingSidecars{Cached: c, Live: a.live, Events: events,
-		Log: a.log.WithName("missing-sidecars")}
-	missing.Register(metrics.Registry)
-	lists := &audits.NodeLists{Cached: c, Quorums: a.File.NodeLists(), Events: events,
-		Log: a.log.WithName("node-lists")}
-	lists.Register(metrics.Registry)
-	placement := &audits.Placement{Live: a.live, Namespace: a.Namespace, Machines: deadMachines, Events: events,
-		Log: a.log.WithName("placement")}
-	standbys := &audits.Standbys{Cached: c, RoleLabel: role, Events: events, Log: a.log.WithName("standbys")}
-	placement.Register(metrics.Registry)
+	return a.machines.WatchHeartbeats(a.manager)
+}
+
+func (a *app) addIndexes() error {
 	return errors.Join(
 		podcache.IndexPods(context.Background(), a.manager.GetFieldIndexer()),
-		a.namespaces.SetupWithManager(a.manager, a.GracePeriod),
 		conflicts.IndexPods(context.Background(), a.manager.GetFieldIndexer()),
-		writer.SetupWithManager(a.manager, metrics.Registry),
-		a.manager.Add(missing),
-		a.manager.Add(lists),
-		a.manager.Add(placement),
-		a.manager.Add(standbys),
-		a.addSpreaders(deadMachines),
 	)
 }
 
-// addSpreaders covers the quorums that the chart deploys. Each StatefulSet has the name of its Secret.
-func (a *app) addSpreaders(m *machines.Controller) (err error) {
-	for name, q := range a.namespaces.Quorums {
-		if q.Users == nil {
-			continue
-		}
-		err = errors.Join(err, a.manager.Add(&spread.Spreader{
-			Quorum: name, StatefulSet: q.Users.Secret, AllAnswer: q.Users.AllAnswer, Cached: a.manager.GetClient(),
-			Live: a.live, Machines: m, Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("spread"),
-		}))
+// addControllers adds all that only the leader runs. Each term gets new objects, because another
+// leader may have changed what the old ones remember.
+func (a *app) addControllers(t *term) error {
+	namespaces, err := a.newNamespaces(t.metrics)
+	if err != nil {
+		return err
 	}
-	return err
+	c, role := a.manager.GetClient(), a.File.RoleLabel
+	events := a.manager.GetEventRecorder(config.Program)
+	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, Machines: a.machines, RoleLabel: role,
+		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: namespaces.MayUse}, Events: events,
+		Log: a.log.WithName("roles")}
+	missing := &audits.MissingSidecars{Cached: c, Live: a.live, Events: events,
+		Log: a.log.WithName("missing-sidecars")}
+	missing.Register(t.metrics)
+	lists := &audits.NodeLists{Cached: c, Quorums: a.File.NodeLists(), Events: events,
+		Log: a.log.WithName("node-lists")}
+	lists.Register(t.metrics)
+	placement := &audits.Placement{Live: a.live, Namespace: a.Namespace, Machines: a.machines, Events: events,
+		Log: a.log.WithName("placement")}
+	placement.Register(t.metrics)
+	standbys := &audits.Standbys{Cached: c, RoleLabel: role, Events: events, Log: a.log.WithName("standbys")}
+	t.runnables = append(t.runnables, missing, lists, placement, standbys)
+	for name, q := range namespaces.Quorums {
+		if q.Users != nil { // the chart deploys the quorum, and its StatefulSet has the name of its Secret
+			t.runnables = append(t.runnables, q.Users, &spread.Spreader{
+				Quorum: name, StatefulSet: q.Users.Secret, AllAnswer: q.Users.AllAnswer, Cached: c, Live: a.live,
+				Machines: a.machines, Events: events, Log: a.log.WithName("spread"),
+			})
+		}
+	}
+	if a.Heartbeats {
+		err = a.machines.SetupWithManager(t)
+	}
+	return errors.Join(err, namespaces.SetupWithManager(t, a.GracePeriod), writer.SetupWithManager(t, t.metrics))
 }

@@ -1,11 +1,15 @@
 package app
 
 import (
+	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -18,7 +22,7 @@ import (
 
 // cacheOptions limit the main cache to injected Pods, and to the fields that the controllers read.
 func (a *app) cacheOptions() cache.Options {
-	return cache.Options{ByObject: map[client.Object]cache.ByObject{
+	return cache.Options{NewInformer: a.handlers.newInformer, ByObject: map[client.Object]cache.ByObject{
 		&corev1.Pod{}: {
 			Label:     labels.SelectorFromSet(labels.Set{annotations.Injected: annotations.True}),
 			Transform: podcache.Trim(a.File.RoleLabel),
@@ -42,6 +46,7 @@ func (a *app) cacheOf(object client.Object, namespace, name string, transform to
 		Scheme: a.scheme, Mapper: a.manager.GetRESTMapper(), HTTPClient: a.manager.GetHTTPClient(),
 		DefaultFieldSelector: fields.OneTermEqualSelector("metadata.name", name),
 		DefaultTransform:     transform,
+		NewInformer:          a.handlers.newInformer,
 	}
 	if namespace != "" {
 		options.DefaultNamespaces = map[string]cache.Config{namespace: {}}
@@ -58,3 +63,44 @@ func (a *app) cacheOf(object client.Object, namespace, name string, transform to
 type inAllReplicas struct{ cache.Cache }
 
 func (inAllReplicas) NeedLeaderElection() bool { return false }
+
+// handlers are the event handlers of a term's controllers. The caches outlive the term, and
+// controller-runtime never removes a handler, so each old term would stay in memory.
+type handlers struct {
+	mu     sync.Mutex
+	remove []func() error
+}
+
+func (h *handlers) newInformer(source toolscache.ListerWatcher, object runtime.Object, resync time.Duration,
+	indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+	return trackedInformer{toolscache.NewSharedIndexInformer(source, object, resync, indexers), h}
+}
+
+func (h *handlers) removeAll() (err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, remove := range h.remove {
+		err = errors.Join(err, remove())
+	}
+	h.remove = nil
+	return err
+}
+
+// trackedInformer records its handlers.
+type trackedInformer struct {
+	toolscache.SharedIndexInformer
+
+	all *handlers
+}
+
+func (i trackedInformer) AddEventHandlerWithOptions(handler toolscache.ResourceEventHandler,
+	options toolscache.HandlerOptions) (toolscache.ResourceEventHandlerRegistration, error) {
+	added, err := i.SharedIndexInformer.AddEventHandlerWithOptions(handler, options)
+	if err != nil {
+		return nil, err
+	}
+	i.all.mu.Lock()
+	defer i.all.mu.Unlock()
+	i.all.remove = append(i.all.remove, func() error { return i.RemoveEventHandler(added) })
+	return added, nil
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
@@ -33,34 +34,59 @@ const (
 	maxHeaderBytes = 16 << 10
 )
 
-// addServers adds the servers for webhooks, health checks and metrics. It does not use the servers
-// of controller-runtime, because they do not limit their connections.
+// addServers adds the servers for webhooks and metrics. It does not use the servers of
+// controller-runtime, because they do not limit their connections.
 func (a *app) addServers() error {
 	hooks, err := a.webhooks()
 	if err != nil {
 		return err
 	}
 	metricsMux := http.NewServeMux()
-	metricsMux.Handle("/metrics", promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
+	metricsMux.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
+		all := prometheus.Gatherers{metrics.Registry, a.term.Load().metrics}
+		promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	})
 	return errors.Join(
 		a.addServer("webhook", a.WebhookListen, hooks, &tls.Config{
 			MinVersion: tls.VersionTLS13, GetCertificate: a.keeper.GetCertificate,
 		}),
-		a.addServer("health", a.HealthListen, a.health(), nil),
 		a.addServer("metrics", a.MetricsListen, metricsMux, nil),
 	)
 }
 
 func (a *app) addServer(name, address string, handler http.Handler, certificate *tls.Config) error {
+	server, err := a.newServer(name, address, handler, certificate)
+	if err != nil {
+		return err
+	}
+	return a.manager.Add(server)
+}
+
+// serveHealth answers the kubelet before the manager exists, because that needs the API server.
+func (a *app) serveHealth(ctx context.Context) (stop func(), err error) {
+	server, err := a.newServer("health", a.HealthListen, a.health(), nil)
+	if err != nil {
+		return nil, err
+	}
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	go func() {
+		if err := server.Start(serving); err != nil {
+			a.log.Error(err, "health checks not answered")
+		}
+	}()
+	return stop, nil
+}
+
+func (a *app) newServer(name, address string, handler http.Handler, certificate *tls.Config) (*manager.Server, error) {
 	ln, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", address)
 	if err != nil {
-		return fmt.Errorf("--%s-listen %q: %w: choose another address", name, address, err)
+		return nil, fmt.Errorf("--%s-listen %q: %w: choose another address", name, address, err)
 	}
 	ln = connlimit.New(ln, maxConnections)
 	if certificate != nil {
 		ln = tls.NewListener(ln, certificate)
 	}
-	return a.manager.Add(&manager.Server{
+	return &manager.Server{
 		Name:     name,
 		Listener: ln,
 		Server: &http.Server{
@@ -71,15 +97,11 @@ func (a *app) addServer(name, address string, handler http.Handler, certificate 
 			ErrorLog: slog.NewLogLogger(logr.ToSlogHandler(a.log.V(1).WithName(name)), slog.LevelInfo),
 		},
 		ShutdownTimeout: new(shutdownTimeout),
-	})
+	}, nil
 }
 
 func (a *app) webhooks() (http.Handler, error) {
-	minor, err := a.kubernetesMinor()
-	if err != nil {
-		return nil, err
-	}
-	settings, err := a.File.Settings(a.version, minor)
+	settings, err := a.File.Settings(a.version, a.minor)
 	if err != nil {
 		return nil, err
 	}
@@ -112,13 +134,26 @@ func (a *app) closeWhenDraining(next http.Handler) http.Handler {
 func (a *app) health() http.Handler {
 	mux := http.NewServeMux()
 	for path, checks := range map[string]map[string]healthz.Checker{
-		"/livez":  {"ping": healthz.Ping},
-		"/readyz": {"draining": a.notDraining, "certificate": a.keeper.Ready, "caches": a.cachesSynced},
+		"/livez": {"ping": healthz.Ping},
+		"/readyz": {"draining": a.notDraining, "certificate": a.afterStart(a.hasCertificate),
+			"caches": a.afterStart(a.cachesSynced)},
 	} {
 		mux.Handle(path, http.StripPrefix(path, &healthz.Handler{Checks: checks}))
 	}
 	return mux
 }
+
+// afterStart lets a check fail until the parts that it reads exist.
+func (a *app) afterStart(check healthz.Checker) healthz.Checker {
+	return func(r *http.Request) error {
+		if !a.started.Load() {
+			return errors.New("waiting for the API server")
+		}
+		return check(r)
+	}
+}
+
+func (a *app) hasCertificate(r *http.Request) error { return a.keeper.Ready(r) }
 
 func (a *app) notDraining(*http.Request) error {
 	if a.draining.Load() {

@@ -3,11 +3,11 @@ package app
 import (
 	"cmp"
 
+	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
-	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/podlease/podlease/internal/controller/config"
 	"github.com/podlease/podlease/internal/controller/redisusers"
@@ -16,17 +16,13 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
+// addNamespaces adds the caches that the webhooks and all terms share.
 func (a *app) addNamespaces() error {
-	a.namespaces = &tenants.Namespaces{
-		Client: a.manager.GetClient(), Live: a.live, ManageRBAC: a.File.ManageRBAC,
-		Bindings: map[string]cache.Cache{}, Quorums: map[string]tenants.Quorum{},
-		Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("namespaces"),
-	}
+	a.bindings, a.quorums = map[string]cache.Cache{}, map[string]tenants.Quorum{}
 	a.caches = append(a.caches, kindCache{a.manager.GetCache(), &corev1.Namespace{}})
 	var err error
 	for _, role := range []string{tenants.SidecarRole, tenants.LeasesRole} {
-		a.namespaces.Bindings[role], err = a.cacheOf(&rbacv1.RoleBinding{}, "", role,
-			cache.TransformStripManagedFields())
+		a.bindings[role], err = a.cacheOf(&rbacv1.RoleBinding{}, "", role, cache.TransformStripManagedFields())
 		if err != nil {
 			return err
 		}
@@ -35,11 +31,29 @@ func (a *app) addNamespaces() error {
 		if why := a.File.Unusable(name); why != nil {
 			a.log.Error(why, "the webhook refuses the Pods of this quorum: correct the chart's value", "quorum", name)
 		}
-		if a.namespaces.Quorums[name], err = a.newQuorum(name, q); err != nil {
+		if a.quorums[name], err = a.newQuorum(name, q); err != nil {
 			return err
 		}
 	}
-	return nil
+	a.namespaces, err = a.newNamespaces(prometheus.NewRegistry()) // it never runs, so its metrics stay empty
+	return err
+}
+
+func (a *app) newNamespaces(registry prometheus.Registerer) (n *tenants.Namespaces, err error) {
+	n = &tenants.Namespaces{
+		Client: a.manager.GetClient(), Live: a.live, ManageRBAC: a.File.ManageRBAC,
+		Bindings: a.bindings, Quorums: map[string]tenants.Quorum{},
+		Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("namespaces"),
+	}
+	for name, q := range a.quorums {
+		if c := a.File.Quorums[name]; c.Deployed() {
+			if q.Users, err = a.newUsers(name, c, registry); err != nil {
+				return nil, err
+			}
+		}
+		n.Quorums[name] = q
+	}
+	return n, nil
 }
 
 func (a *app) newQuorum(name string, c config.Quorum) (q tenants.Quorum, err error) {
@@ -50,10 +64,7 @@ func (a *app) newQuorum(name string, c config.Quorum) (q tenants.Quorum, err err
 	if err != nil {
 		return q, err
 	}
-	switch {
-	case c.Deployed():
-		q.Users, err = a.newUsers(name, c)
-	case c.CopySecret:
+	if c.CopySecret && !c.Deployed() {
 		q.Source = types.NamespacedName{Namespace: a.Namespace, Name: c.SecretName}
 		q.Sources, err = a.cacheOf(&corev1.Secret{}, a.Namespace, c.SecretName, cache.TransformStripManagedFields())
 	}
@@ -62,7 +73,7 @@ func (a *app) newQuorum(name string, c config.Quorum) (q tenants.Quorum, err err
 
 // newUsers returns the users of a quorum that podlease deploys. One replica of the controller
 // maintains them.
-func (a *app) newUsers(name string, c config.Quorum) (*tenants.RedisUsers, error) {
+func (a *app) newUsers(name string, c config.Quorum, registry prometheus.Registerer) (*tenants.RedisUsers, error) {
 	options := tenants.RedisUsersOptions{
 		Quorum: name, Client: a.live, Grace: a.GracePeriod, Log: a.log.WithName("redis-users"),
 		Secret: types.NamespacedName{Namespace: a.Namespace, Name: c.SecretName},
@@ -83,6 +94,5 @@ func (a *app) newUsers(name string, c config.Quorum) (*tenants.RedisUsers, error
 		}
 		options.Nodes = append(options.Nodes, node)
 	}
-	users := tenants.NewRedisUsers(options, metrics.Registry)
-	return users, a.manager.Add(users)
+	return tenants.NewRedisUsers(options, registry), nil
 }

@@ -43,17 +43,22 @@ type Controller struct {
 	leases nodeLeases
 }
 
-// SetupWithManager registers the controller. Its keys are the names of Kubernetes nodes.
-func (c *Controller) SetupWithManager(mgr ctrl.Manager) error {
+// WatchHeartbeats registers the watch that every replica runs.
+func (c *Controller) WatchHeartbeats(mgr ctrl.Manager) error {
 	coordination, err := coordinationclient.NewForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
 	if err != nil {
 		return fmt.Errorf("create a client for the Leases of nodes: %w", err)
 	}
 	c.leases.client, c.leases.log = coordination.Leases(corev1.NamespaceNodeLease), c.Log
-	return errors.Join(mgr.Add(&c.leases), builder.TypedControllerManagedBy[string](mgr).Named("machines").
+	return mgr.Add(&c.leases)
+}
+
+// SetupWithManager registers the controller. Its keys are the names of Kubernetes nodes.
+func (c *Controller) SetupWithManager(mgr ctrl.Manager) error {
+	return builder.TypedControllerManagedBy[string](mgr).Named("machines").
 		WithOptions(controller.TypedOptions[string]{MaxConcurrentReconciles: workers}).
 		WatchesRawSource(source.TypedFunc[string](c.scan)).
-		Complete(reconcile.TypedFunc[string](c.reconcile)))
+		Complete(reconcile.TypedFunc[string](c.reconcile))
 }
 
 func (c *Controller) scan(ctx context.Context, queue workqueue.TypedRateLimitingInterface[string]) error {

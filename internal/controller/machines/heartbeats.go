@@ -40,6 +40,10 @@ type heartbeat struct {
 // requestTime is how long a kubelet may take for a renewal before the controller checks the machine.
 const requestTime = 100 * time.Millisecond
 
+// slowRequest is how late a heartbeat may be without leaving a [Silence]. With a slow or distant API
+// server, many heartbeats are a little late, and each silence would excuse a crash of the app.
+const slowRequest = 2 * time.Second
+
 // due returns when the next heartbeat is overdue. A kubelet waits for a quarter of the duration, and
 // up to 4 % more (KEP-589).
 func (b heartbeat) due() time.Time { return b.at.Add(b.duration/4*104/100 + requestTime) }
@@ -74,7 +78,8 @@ func (h *heartbeats) record(node string, b heartbeat) {
 		h.last = map[string]heartbeat{}
 	}
 	before := h.last[node]
-	if b.silence = before.silence; before.state(b.at).missing() {
+	b.silence = before.silence
+	if before.state(b.at).missing() && b.at.After(before.due().Add(slowRequest)) {
 		b.silence = Silence{before.at, b.at}
 	}
 	h.last[node] = b

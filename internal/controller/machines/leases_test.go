@@ -116,3 +116,16 @@ func TestAMachineIsSilentUntilItsNextHeartbeat(t *testing.T) {
 		expect(time.Hour, false, 4, "a deleted node")
 	})
 }
+
+func TestASlowAPIServerLeavesNoSilence(t *testing.T) {
+	for gap, want := range map[time.Duration]bool{10700 * time.Millisecond: false, 12 * time.Second: false,
+		13 * time.Second: true} {
+		var h heartbeats
+		start := time.Now()
+		h.record("node", heartbeat{at: start, duration: 40 * time.Second})
+		h.record("node", heartbeat{at: start.Add(gap), duration: 40 * time.Second})
+		if got := h.of("node").silence.Covers(start.Add(gap / 2)); got != want {
+			t.Errorf("heartbeats %v apart: silence = %v, want %v", gap, got, want)
+		}
+	}
+}

@@ -33,7 +33,7 @@ type Machine struct {
 	LastSilence Silence
 }
 
-// Silence is the time between two heartbeats, of which the second one was overdue.
+// Silence is the time between two heartbeats, of which the second one was seconds late.
 type Silence struct{ From, Until time.Time }
 
 // Covers reports whether a moment is in the silence.
