@@ -53,8 +53,9 @@ type quorum struct {
 	ca      *redistest.CA // of nodes with TLS, else nil
 	servers []*redistest.Server
 
-	users *tenants.RedisUsers // of the running controller
-	stop  func()
+	users   *tenants.RedisUsers // of the running controller
+	metrics *prometheus.Registry
+	stop    func()
 }
 
 // newQuorum starts a controller and three nodes.
@@ -92,7 +93,8 @@ func (q *quorum) startController(grace time.Duration) {
 		Expect(err).NotTo(HaveOccurred())
 		options.Nodes = append(options.Nodes, node)
 	}
-	q.users = tenants.NewRedisUsers(options, prometheus.NewRegistry())
+	q.metrics = prometheus.NewRegistry()
+	q.users = tenants.NewRedisUsers(options, q.metrics)
 	ctx, cancel := context.WithCancel(logr.NewContext(context.Background(), GinkgoLogr))
 	ended := make(chan struct{})
 	go func(users *tenants.RedisUsers) {

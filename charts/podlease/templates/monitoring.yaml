@@ -119,6 +119,15 @@ spec:
           kubectl delete pod --namespace {{ .Release.Namespace }} {{`{{ $labels.redis_pod }}`}} --force.
           Two running servers with one name can elect two holders.
         runbook_url: {{ $runbook }}#redis-pod-stranded
+    - alert: PodleaseRedisNearlyFull
+      expr: max by (quorum) (podlease_redis_connections_fill_ratio) >= 0.8
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: 'The Redis Pods of quorum {{`{{ $labels.quorum }}`}} have {{`{{ $value | humanizePercentage }}`}} of their connections in use.'
+        description: >-
+          At 100 %, they refuse new sidecars. Raise quorums.{{`{{ $labels.quorum }}`}}.deploy.resources.limits.memory.
+        runbook_url: {{ $runbook }}#redis-nearly-full
     - alert: PodleaseNodeUnfit
       expr: min by (node) (podlease_node_fit) == 0
       for: 5m

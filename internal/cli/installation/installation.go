@@ -69,6 +69,7 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 	e.check(ctx, "node lists", e.nodeLists)
 	e.check(ctx, "installed node lists", e.installedLists)
 	e.check(ctx, "placement", e.placement)
+	e.check(ctx, "connections", e.connections)
 	e.check(ctx, "standbys", e.standbys)
 	e.check(ctx, "versions", e.versions)
 	return e.diagnosis, nil

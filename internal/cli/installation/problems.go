@@ -15,6 +15,7 @@ const (
 	nodeListsDiffer         problem = "node-lists-differ"
 	notChecked              problem = "not-checked"
 	peerPortClosed          problem = "peer-port-closed"
+	redisNearlyFull         problem = "redis-nearly-full"
 	redisNodeDown           problem = "redis-node-down"
 	redisPodStranded        problem = "redis-pod-stranded"
 	redisPodsShareNode      problem = "redis-pods-share-node"

@@ -14,7 +14,6 @@ import (
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
 	"github.com/podlease/podlease/internal/pod/annotations"
-	"github.com/podlease/podlease/internal/pod/placement"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -90,26 +89,6 @@ func (e *examination) mayDo(
 	}
 	err := e.Request(http.MethodPost, cluster.LocalSubjectAccessReviews, namespace).Body(review).Do(ctx).Into(review)
 	return review.Status.Allowed, err
-}
-
-func (e *examination) placement(context.Context) (fit string, err error) {
-	var redis []placement.Pod
-	for _, p := range e.components {
-		switch r, ok := placement.RedisPod(p.Namespace, p.Name, p.Spec.NodeName, p.Labels); {
-		case ok && podview.Stranded(p): // it needs other advice than a Pod that a deletion can move
-			s := placement.Stranded{Pod: r}
-			e.report(redisPodStranded, survey.Warning, s.Advice(), "%s", s.Found())
-		case ok && p.DeletionTimestamp == nil:
-			redis = append(redis, r)
-		}
-	}
-	for _, s := range placement.Find(redis) {
-		e.report(redisPodsShareNode, survey.Warning, s.Advice(), "%s", s.Found())
-	}
-	if len(redis) == 0 {
-		return "", nil
-	}
-	return fmt.Sprintf("%d Redis Pods, each on a Kubernetes node of its own", len(redis)), nil
 }
 
 // standbys does not change the exit code, because a cluster may have one machine, and a Pod affinity

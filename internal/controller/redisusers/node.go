@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -115,6 +116,21 @@ func (n *Node) identify(ctx context.Context, keys Keys, authorities []byte) (run
 		}
 	}
 	return runID, err
+}
+
+// ConnectionsInUse returns which share of the server's maxclients is in use. Call it after
+// [Node.Apply], which logs in.
+func (n *Node) ConnectionsInUse(ctx context.Context) (float64, error) {
+	info, err := n.client.InfoMap(ctx, "clients").Result()
+	if err != nil {
+		return 0, fmt.Errorf("redis node %s: %w", n.Address, err)
+	}
+	connected, _ := strconv.Atoi(info["Clients"]["connected_clients"])
+	most, _ := strconv.Atoi(info["Clients"]["maxclients"])
+	if most <= 0 {
+		return 0, fmt.Errorf("redis node %s: INFO has no maxclients", n.Address)
+	}
+	return float64(connected) / float64(most), nil
 }
 
 func (n *Node) readUsers(ctx context.Context) error {

@@ -55,6 +55,9 @@ type RedisUsers struct {
 	wake    chan struct{}
 	changed chan event.TypedGenericEvent[string] // namespaces with new credentials
 	fill    prometheus.Gauge
+	// connections keeps the last value of a node that does not answer, because a full node may refuse
+	// the controller too.
+	connections *prometheus.GaugeVec
 
 	// Only Start uses these.
 	loaded  bool
@@ -69,7 +72,7 @@ type RedisUsers struct {
 	rotatedAt time.Time       // when the nodes first accepted the keys beside the previous ones, or zero
 }
 
-// NewRedisUsers returns the users of a quorum, and registers their metric.
+// NewRedisUsers returns the users of a quorum, and registers their metrics.
 func NewRedisUsers(options RedisUsersOptions, registry prometheus.Registerer) *RedisUsers {
 	u := &RedisUsers{
 		RedisUsersOptions: options,
@@ -80,8 +83,13 @@ func NewRedisUsers(options RedisUsersOptions, registry prometheus.Registerer) *R
 			Help:        "How full the file of Redis users is. At 1, new namespaces get no credentials.",
 			ConstLabels: prometheus.Labels{"quorum": options.Quorum},
 		}),
+		connections: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name:        "podlease_redis_connections_fill_ratio",
+			Help:        "The share of a Redis node's connections that is in use. At 1, it refuses new sidecars.",
+			ConstLabels: prometheus.Labels{"quorum": options.Quorum},
+		}, []string{"node"}),
 	}
-	registry.MustRegister(u.fill)
+	registry.MustRegister(u.fill, u.connections)
 	return u
 }
 
@@ -233,6 +241,12 @@ func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users re
 			ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 			defer cancel()
 			errs[i] = node.Apply(ctx, keys.Keys, keys.authorities, users)
+			if errs[i] != nil {
+				return
+			}
+			if share, err := node.ConnectionsInUse(ctx); err == nil {
+				u.connections.WithLabelValues(node.Address).Set(share)
+			}
 		})
 	}
 	calls.Wait()

@@ -28,9 +28,14 @@ type Pod struct {
 	quorum string
 }
 
+// QuorumOf returns the name of a Redis Pod's quorum; ok is false for other Pods.
+func QuorumOf(labels map[string]string) (name string, ok bool) {
+	return strings.CutPrefix(labels[component], redisComponents)
+}
+
 // RedisPod reads a Pod's labels; ok is false for Pods that are no Redis nodes.
 func RedisPod(namespace, name, node string, labels map[string]string) (p Pod, ok bool) {
-	quorum, ok := strings.CutPrefix(labels[component], redisComponents)
+	quorum, ok := QuorumOf(labels)
 	return Pod{namespace, name, node, namespace + "/" + labels[instance] + "/" + quorum}, ok
 }
 

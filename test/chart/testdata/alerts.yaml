@@ -121,6 +121,17 @@ tests:
     - {labels: '{alertname="PodleaseNodeUnfit"}', value: 1}
     - {labels: '{alertname="PodleaseRedisPodStranded"}', value: 1}
 
+- name: one quorum has 80 % of its connections in use
+  interval: 30s
+  input_series:
+  - {series: 'podlease_redis_connections_fill_ratio{quorum="default",node="0"}', values: 0.8x20}
+  - {series: 'podlease_redis_connections_fill_ratio{quorum="default",node="1"}', values: 0.1x20}
+  - {series: 'podlease_redis_connections_fill_ratio{quorum="eu",node="2"}', values: 0.79x20}
+  promql_expr_test:
+  - expr: count by (alertname, quorum) (ALERTS{alertstate="firing"})
+    eval_time: 6m
+    exp_samples: [{labels: '{alertname="PodleaseRedisNearlyFull",quorum="default"}', value: 1}]
+
 - name: the controller does not run
   interval: 30s
   input_series:

@@ -1,0 +1,37 @@
+package tenants_test
+
+import (
+	"fmt"
+
+	"github.com/podlease/podlease/internal/testkit/redistest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+var _ = Describe("The metric of the connections", func() {
+	It("grows by two of each node's connections with each sidecar", func(ctx SpecContext) {
+		const most = 40
+		q := startQuorum(ctx, &quorum{locks: private}, redistest.WithConfig(fmt.Sprint("maxclients ", most)))
+		connections := func() (ofNodes []float64, err error) {
+			families, err := q.metrics.Gather()
+			for _, family := range families {
+				for _, sample := range family.GetMetric() {
+					if family.GetName() == "podlease_redis_connections_fill_ratio" {
+						ofNodes = append(ofNodes, sample.GetGauge().GetValue()*most)
+					}
+				}
+			}
+			return ofNodes, err
+		}
+		Eventually(connections).WithContext(ctx).Should(HaveLen(3))
+		before, err := connections()
+		Expect(err).NotTo(HaveOccurred())
+
+		shop := q.tenant(ctx, "shop")
+		for _, name := range []string{"orders", "reports", "mails"} {
+			shop.holder(ctx, shop.lock(name))
+		}
+		Eventually(connections).WithContext(ctx).Should(HaveEach(BeNumerically("~", before[0]+6, 0.01)))
+	})
+})
