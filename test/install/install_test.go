@@ -39,7 +39,7 @@ var standIns = map[string]string{
 	"path/helm":            "",
 	"path/kind":            "",
 	"path/k3d":             "",
-	"path/minikube":        "",
+	"path/minikube":        `[ -z "$COMPLAINT" ] || echo "$COMPLAINT" >&2`,
 }
 
 // repository is a folder with the scripts and the stand-ins.
@@ -86,14 +86,22 @@ func (r repository) install(t *testing.T, env ...string) (output, calls string, 
 
 func TestLocalClustersGetEachImageWithoutARegistry(t *testing.T) {
 	for load, env := range map[string][]string{
-		"kind load image-archive --name mine ": {"CONTEXT=kind-mine"},
-		"k3d image import --cluster mine ":     {"CONTEXT=k3d-mine"},
-		"minikube --profile mine image load ":  {"CONTEXT=mine", "PROVIDER=minikube.sigs.k8s.io"},
+		"kind load image-archive --name mine ":           {"CONTEXT=kind-mine"},
+		"k3d image import --mode direct --cluster mine ": {"CONTEXT=k3d-mine"},
+		"minikube --profile mine image load ":            {"CONTEXT=mine", "PROVIDER=minikube.sigs.k8s.io"},
 	} {
 		output, calls, err := newRepository(t).install(t, env...)
 		if err != nil || strings.Count(calls, load) != 4 || !strings.Contains(calls, "\nhelm upgrade --install") {
 			t.Errorf("%s: error %v, want 4 calls of %q and one of Helm:\n%s%s", env, err, load, calls, output)
 		}
+	}
+}
+
+// minikube exits with 0 after a failed import.
+func TestTheUserSeesWhatTheLoaderPrints(t *testing.T) {
+	output, _, err := newRepository(t).install(t, "CONTEXT=mine", "PROVIDER=minikube", "COMPLAINT=no space left")
+	if !strings.Contains(output, "no space left") {
+		t.Errorf("error %v, want minikube's message in the output:\n%s", err, output)
 	}
 }
 
