@@ -34,7 +34,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 10
+      terminationGracePeriodSeconds: 35
       securityContext:
         fsGroup: 999
         runAsGroup: 999
@@ -101,6 +101,10 @@ spec:
           timeoutSeconds: 3
           failureThreshold: 3
           terminationGracePeriodSeconds: 1
+        # The node keeps serving until the sidecars count the one that was replaced before it.
+        lifecycle:
+          preStop:
+            sleep: {seconds: 25}
         resources:
           limits:
             memory: 128Mi

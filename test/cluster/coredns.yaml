@@ -1,4 +1,5 @@
-# DNS of the test cluster. `cluster up` builds the image.
+# DNS of the test cluster. `cluster up` builds the image. As in many clusters, it caches for 30 s,
+# also that a name does not exist.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: coredns, namespace: kube-system}
@@ -25,10 +26,11 @@ data:
       errors
       health
       ready
-      kubernetes cluster.local in-addr.arpa ip6.arpa { 
+      kubernetes cluster.local in-addr.arpa ip6.arpa {
         pods insecure
+        ttl 30
       }
-      cache 5
+      cache 30
     }
 ---
 apiVersion: apps/v1

@@ -15,12 +15,37 @@ happens to be short. Such a StatefulSet keeps its name: a second set of nodes wo
 {{- end -}}
 
 {{/*
-The seconds from the start of a Redis node until its Pod is Ready. Arguments: (list . $quorum).
-A sidecar counts the quarantine from its first contact with the node, which takes a few seconds.
+The seconds that keep the quorum while one Redis Pod after the other is replaced, as JSON.
+Arguments: (list . $quorum).
+
+A sidecar counts a new node a quarantine after it has found it. That takes up to 30 s for a DNS cache,
+and 9 s for the Pod's address and the connection. The next node must serve for so long. Kubernetes
+deletes it when the new Pod is Ready (readyAfter), and it then keeps serving for the rest (stopAfter).
+So a first installation, which waits only for Ready, does not wait for DNS.
+
+If the running Pods stop sooner, as those of earlier releases do, the new Pods become Ready only after
+the whole time. They keep that setting, because another change would restart them. Argo CD hides the
+running Pods from the chart, so it always gets that setting.
 */}}
-{{- define "podlease.redisReadyAfter" -}}
-{{- $quarantine := include "podlease.seconds" (include "podlease.quarantine" (index . 0)) | ceil -}}
-{{ max (index . 1).deploy.minReadySeconds (add $quarantine 4) }}
+{{- define "podlease.redisTimes" -}}
+{{- $root := index . 0 -}}
+{{- $q := index . 1 -}}
+{{- $quarantine := include "podlease.seconds" (include "podlease.quarantine" $root) | ceil -}}
+{{- $counted := add $quarantine 39 -}}
+{{- $readyAfter := max $q.deploy.minReadySeconds (add $quarantine 4) -}}
+{{- $stopAfter := max 0 (sub $counted $readyAfter) -}}
+{{- $mayStopSooner := and ($root.Capabilities.APIVersions.Has "apps/v1/StatefulSet") (not (lookup "v1" "Namespace" "" "default")) -}}
+{{- range lookup "apps/v1" "StatefulSet" $root.Release.Namespace $q.redis | dig "spec" "template" "spec" "containers" list -}}
+{{- if eq .name "redis" -}}
+{{- $stopsAfter := dig "lifecycle" "preStop" "sleep" "seconds" 0 . | int -}}
+{{- $hasSetting := eq (dig "readinessProbe" "initialDelaySeconds" 0 . | int) $counted -}}
+{{- $mayStopSooner = or (lt $stopsAfter $stopAfter) $hasSetting -}}
+{{- end -}}
+{{- end -}}
+{{- if $mayStopSooner -}}
+{{- $readyAfter = max $readyAfter $counted -}}
+{{- end -}}
+{{ dict "readyAfter" $readyAfter "stopAfter" $stopAfter | toJson }}
 {{- end -}}
 
 {{- define "podlease.quarantine" -}}

@@ -4,6 +4,7 @@
 {{- $keep := include "podlease.keep" $q.deploy.keep | fromYaml }}
 {{- $tls := $q.deploy.tls }}
 {{- $memory := include "podlease.redisMemory" (list $name $q.deploy.resources) }}
+{{- $times := include "podlease.redisTimes" (list $ $q) | fromJson }}
 {{- $port := ternary "redis-tls" "redis" $tls.only }}
 {{- $component := printf "redis-%s" $name }}
 {{- $selector := include "podlease.selector" (list $ $component) }}
@@ -59,7 +60,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 10
+      terminationGracePeriodSeconds: {{ add $times.stopAfter 10 }}
       {{- with $.Values.imagePullSecrets }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
@@ -137,7 +138,7 @@ spec:
         # The Pod is Ready when its quarantine is over. Updates and evictions of other Pods wait for that.
         readinessProbe:
           tcpSocket: {port: {{ $port }}}
-          initialDelaySeconds: {{ include "podlease.redisReadyAfter" (list $ $q) }}
+          initialDelaySeconds: {{ $times.readyAfter }}
           periodSeconds: 2
         # Every reply is good, even an error such as a full node's. While a script blocks a node, it does not
         # reply, because busy-reply-threshold is 0, and it ignores SIGTERM.
@@ -153,6 +154,12 @@ spec:
           timeoutSeconds: 3
           failureThreshold: 3
           terminationGracePeriodSeconds: 1
+        {{- with $times.stopAfter }}
+        # The node keeps serving until the sidecars count the one that was replaced before it.
+        lifecycle:
+          preStop:
+            sleep: {seconds: {{ . }}}
+        {{- end }}
         resources:
           {{- toYaml $q.deploy.resources | nindent 10 }}
         securityContext:

@@ -1,0 +1,62 @@
+package chart_test
+
+import (
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/testkit/release"
+
+	. "github.com/onsi/gomega"
+)
+
+// redisCounted is how many seconds the sidecars need until they count a new Redis Pod: 30 for a DNS
+// cache, 9 for the Pod's address and the connection, and 31 for the quarantine.
+const redisCounted = 70
+
+// withoutStopDelay is the last release whose Redis Pods stop at once.
+var withoutStopDelay = release.All()[4]
+
+func (i installation) redisSet() *appsv1.StatefulSet {
+	i.t.Helper()
+	set, err := i.admin.AppsV1().StatefulSets(namespace).Get(i.t.Context(), "podlease-redis-default", metav1.GetOptions{})
+	i.Expect(err).NotTo(HaveOccurred())
+	return set
+}
+
+// overlapOf returns for how many seconds a new Redis Pod runs before the next old one stops.
+func overlapOf(old, next corev1.PodSpec) int64 {
+	seconds := int64(next.Containers[0].ReadinessProbe.InitialDelaySeconds)
+	if l := old.Containers[0].Lifecycle; l != nil {
+		seconds += min(l.PreStop.Sleep.Seconds, *old.TerminationGracePeriodSeconds)
+	}
+	return seconds
+}
+
+func outlastsDNSCache(i installation) {
+	i.install(chart)
+	first := i.redisSet()
+	pod := first.Spec.Template.Spec
+	i.Expect(pod.Containers[0].ReadinessProbe.InitialDelaySeconds).To(BeEquivalentTo(45), "a first installation")
+	i.Expect(overlapOf(pod, pod)).To(BeNumerically(">=", redisCounted), "a drain")
+	i.install(chart)
+	i.Expect(i.redisSet().Spec.Template).To(Equal(first.Spec.Template), "an upgrade without a change")
+
+	for _, values := range []string{"--reuse-values", "--reset-values"} {
+		i.removeAll()
+		i.installReleased(withoutStopDelay)
+		released := i.redisSet().Spec.Template
+		i.install(chart, values)
+		upgraded := i.redisSet().Spec.Template
+		i.Expect(overlapOf(released.Spec, upgraded.Spec)).To(BeNumerically(">=", redisCounted), "an upgrade")
+		i.Expect(overlapOf(upgraded.Spec, released.Spec)).To(BeNumerically(">=", redisCounted), "a rollback")
+		i.install(chart, values)
+		i.Expect(i.redisSet().Spec.Template).To(Equal(upgraded), "a second upgrade")
+
+		// Helm cannot tell an earlier default from a value of the user, so --reuse-values keeps the limit.
+		config := i.kubectl("get", "configmap/podlease-controller", "--output=jsonpath={.data.config\\.yaml}")
+		i.Expect(slices.Contains(config, "cpu:")).To(Equal(values == "--reuse-values"), "sidecar.cpu with %s", values)
+	}
+}
