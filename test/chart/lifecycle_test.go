@@ -58,18 +58,21 @@ func runStories(t *testing.T, helm string) {
 	t.Helper()
 	shared := newInstallation(t, helm)
 	for name, story := range map[string]func(installation){
-		"after an uninstall, only new Pods that lack their sidecar are refused": refusesUnguardedPods,
-		"the refusal has the selectors of the last installation":                followsSelectors,
-		"failurePolicy=Ignore turns the refusal off":                            followsFailurePolicy,
-		"an upgrade can turn the kept policies off":                             turnsPoliciesOff,
-		"the refusal survives a rollback":                                       survivesRollback,
-		"an upgrade reuses the values of the first release":                     reusesFirstValues,
-		"a parent chart cannot create a Pod before the webhook":                 guardsParent,
-		"a parent chart cannot create a Pod whose mode an old webhook ignores":  guardsModesOfParent,
-		"an upgrade keeps the authority that the controller wrote":              keepsAuthority,
-		"an upgrade keeps the name and the volumes of running Redis Pods":       keepsStatefulSet,
-		"an upgrade cannot start a second set of Redis nodes":                   refusesRename,
-		"an upgrade changes a quorum by one node at most":                       refusesJump,
+		"after an uninstall, only new Pods that lack their sidecar are refused":    refusesUnguardedPods,
+		"the refusal has the selectors of the last installation":                   followsSelectors,
+		"failurePolicy=Ignore turns the refusal off":                               followsFailurePolicy,
+		"an upgrade can turn the kept policies off":                                turnsPoliciesOff,
+		"the refusal survives a rollback":                                          survivesRollback,
+		"an upgrade reuses the values of the first release":                        reusesFirstValues,
+		"a parent chart cannot create a Pod before the webhook":                    guardsParent,
+		"a parent chart cannot create a Pod whose mode an old webhook ignores":     guardsModesOfParent,
+		"an upgrade keeps the authority that the controller wrote":                 keepsAuthority,
+		"an upgrade keeps the name and the volumes of running Redis Pods":          keepsStatefulSet,
+		"an upgrade cannot start a second set of Redis nodes":                      refusesRename,
+		"an upgrade changes a quorum by one node at most":                          refusesJump,
+		"each replacement of the Redis Pods outlasts a DNS cache":                  outlastsDNSCache,
+		"a second installation is refused, even by a Helm that takes objects over": refusesSecondInstallation,
+		"a dependency passes kustomize without its hooks, and says so":             namesPostRenderStrategy,
 	} {
 		t.Run(name, func(t *testing.T) {
 			i := shared.in(t)

@@ -88,6 +88,9 @@
 {{- fail (printf "quorums.%s.nodes[%d]: the address has a password or options: remove them, and put the password into the Secret of secretName" $name $i) -}}
 {{- end -}}
 {{- end -}}
+{{- range $key := list "nodes" "sameAs" -}}
+{{- $_ := set $q $key (include "podlease.withPorts" (get $q $key | default list) | fromJsonArray) -}}
+{{- end -}}
 {{- if and $enabled $q.nodes -}}
 {{- fail (printf "quorums.%s: give either nodes or deploy.enabled=true, not both" $name) -}}
 {{- end -}}
@@ -123,6 +126,19 @@
 {{- $_ := set $q.deploy "enabled" $enabled -}}
 {{- $_ := set $q.deploy "spread" (and $enabled (dig "spread" true $q.deploy)) -}}
 {{- $_ := set $out $name $q -}}
+{{- end -}}
+{{- toJson $out -}}
+{{- end -}}
+
+{{/* A list of addresses in which each host without a port has 6379, as JSON. An entry may have several. */}}
+{{- define "podlease.withPorts" -}}
+{{- $out := list -}}
+{{- range . -}}
+{{- $addresses := list -}}
+{{- range splitList "," . -}}
+{{- $addresses = append $addresses (regexReplaceAll `^\s*([\w.-]+|\[[^\]]+\])\s*$` . "${1}:6379") -}}
+{{- end -}}
+{{- $out = append $out (join "," $addresses) -}}
 {{- end -}}
 {{- toJson $out -}}
 {{- end -}}

@@ -4,6 +4,9 @@ Helm creates the workloads of a parent chart before webhooks and policies. So on
 server refuse Pods that lack their sidecar, and a second hook of the same name ends that. The refusal is a
 webhook without a server, because a new policy needs up to a second to take effect.
 
+Only the shared name makes Helm delete the first hook. But kustomize refuses two objects with one name, so
+hooks must not pass a post-renderer that is built on it. With Flux, set `postRenderStrategy: nohooks`.
+
 Without a cluster, as in `helm template`, there are no hooks: other tools would not delete the object.
 */}}
 {{- if and (not .Chart.IsRoot) (lookup "v1" "Namespace" "" "default") }}
@@ -57,7 +60,7 @@ webhooks:
 apiVersion: {{ $api }}
 kind: ValidatingWebhookConfiguration
 metadata:
-  name: podlease-installing
+  name: podlease-installing # the same on purpose: with Flux, set postRenderStrategy: nohooks
   labels:
     {{- include "podlease.labels" . | nindent 4 }}
   annotations:

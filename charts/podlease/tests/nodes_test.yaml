@@ -14,3 +14,7 @@ tests:
   set: {quorums.default.nodes: ["[2001:1::1]:1", "rediss://me@b:1/2", "c:1"]}
   asserts:
   - matchRegexRaw: {pattern: "rediss://me@b:1/2"}
+- it: get the port 6379 if they have none
+  set: {quorums.default.nodes: [a, "b.example.com,10.0.0.7", "[2001:db8::1]", "c:1", "rediss://d"]}
+  asserts:
+  - matchRegexRaw: {pattern: 'a:6379, b.example.com:6379,10.0.0.7:6379, \[2001:db8::1\]:6379, c:1, rediss://d\n'}
