@@ -21,9 +21,9 @@ steps in a safe order, and the way back. For a Helm chart, the steps are values 
 The command changes nothing.
 
 KIND is deployment, statefulset, daemonset, cronjob or job. The command reads the workload, its
-Services, volumes, autoscaler and NetworkPolicies from the cluster, or with --filename from a
-manifest. It reads the app's stop signal from the image's registry, with the credentials of docker
-login, and also the entrypoint if the container has no command.
+Services, volumes, autoscaler, NetworkPolicies, LimitRanges and quotas from the cluster, or with
+--filename from a manifest. It reads the app's stop signal from the image's registry, with the
+credentials of docker login, and also the entrypoint if the container has no command.
 
 podlease stops only the app's command. The steps add no replica while the Pod has another part that
 is not known to be harmless, such as an init container, unless you name that part in --accept.

@@ -92,6 +92,7 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 	apps := appsv1.SchemeGroupVersion.WithResource
 	for _, kind := range []schema.GroupVersionResource{
 		corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"),
+		corev1.SchemeGroupVersion.WithResource("limitranges"), corev1.SchemeGroupVersion.WithResource("resourcequotas"),
 		autoscalingv2.SchemeGroupVersion.WithResource("horizontalpodautoscalers"),
 		networkingv1.SchemeGroupVersion.WithResource("networkpolicies"),
 		apps("deployments"), apps("statefulsets"), apps("daemonsets"),

@@ -12,8 +12,12 @@ import (
 	"testing"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/podlease/podlease/internal/cli/adopt"
+	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/gomega"
@@ -25,7 +29,7 @@ type adoptionStory struct {
 	// rendered means that adopt reads the output of helm template, and not the cluster.
 	rendered bool
 	// states are those of the workload after the steps, the optional steps and the way back: its
-	// replicas, and the values of its Pods' annotations.
+	// replicas, its mode and its standbys.
 	states []string
 	// refusal is what the check of the first step says, if it fails.
 	refusal string
@@ -53,7 +57,7 @@ var adoptionStories = map[string]adoptionStory{
 	},
 	"a DaemonSet is created again": {
 		workload: "daemonset/app", values: "{kind: DaemonSet, replicas: null}",
-		states: []string{"DaemonSet", "", "DaemonSet worker", "", "DaemonSet"},
+		states: []string{"all", "none", "all worker", "none", "all"},
 	},
 	"the chart has another key": {
 		workload: "deployment/app", values: "key: annotations", refusal: "find the value for the annotations",
@@ -66,18 +70,22 @@ var adoptionStories = map[string]adoptionStory{
 // No Pod and no webhook runs here. test/sidebyside follows the same steps in a cluster.
 func TestTheHelmCommandsOfAdoptWorkAsPrinted(t *testing.T) {
 	t.Parallel()
-	kubeconfig, tool := newInstallation(t, "helm").kubeconfig, sidecartest.BuildTool(t)
+	cluster, tool := newInstallation(t, "helm"), sidecartest.BuildTool(t)
 	folder, err := filepath.Abs("testdata/singleton")
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	withEachHelm(t, func(t *testing.T, helm string) {
 		for n, name := range slices.Sorted(maps.Keys(adoptionStories)) {
 			t.Run(name, func(t *testing.T) {
+				namespace := fmt.Sprintf("%s-%d", helm, n)
 				env := []string{
-					"KUBECONFIG=" + kubeconfig, "HELM=" + program(t, helm), "KUBECTL=" + program(t, "kubectl"),
-					"TOOL=" + string(tool), fmt.Sprintf("NS=%s-%d", helm, n),
+					"KUBECONFIG=" + cluster.kubeconfig, "HELM=" + program(t, helm), "KUBECTL=" + program(t, "kubectl"),
+					"TOOL=" + string(tool), "NS=" + namespace,
 					"CHART=" + folder, "VERSION=1.0.0", "VALUES=own.yaml", "RELEASE=mail",
 				}
-				adoptionStories[name].run(&helmUser{WithT: NewWithT(t), t: t, dir: t.TempDir(), env: env, values: []byte("{}")})
+				adoptionStories[name].run(&helmUser{
+					WithT: NewWithT(t), t: t, admin: cluster.admin, namespace: namespace, dir: t.TempDir(), env: env,
+					values: []byte("{}"),
+				})
 			})
 		}
 	})
@@ -86,8 +94,7 @@ func TestTheHelmCommandsOfAdoptWorkAsPrinted(t *testing.T) {
 func (s adoptionStory) run(u *helmUser) {
 	put(u.t, filepath.Join(u.dir, "own.yaml"), s.values)
 	u.must(`helm install mail "$CHART" -n $NS --create-namespace -f own.yaml`)
-	spec := "kubectl -n $NS get " + s.workload + " -o jsonpath={.spec}"
-	before := u.must(spec)
+	before := u.spec(s.workload)
 	ask := "podlease adopt -n $NS --stop-signal=TERM -o json " + s.workload
 	if s.rendered {
 		ask = `helm template mail "$CHART" -n $NS | ` + ask + " -f -"
@@ -103,7 +110,7 @@ func (s adoptionStory) run(u *helmUser) {
 	}
 
 	optional := adopt.Step{Commands: []string{`helm upgrade mail "$CHART" -n $NS -f own.yaml -f podlease.yaml`}}
-	states := []string{u.state(s.workload)}
+	states := []string{stateOf(u.spec(s.workload))}
 	for _, step := range slices.Concat(plan.Steps, plan.Optional, []adopt.Step{optional}, plan.WayBack) {
 		u.save(step.Values)
 		for _, command := range step.Commands {
@@ -111,11 +118,11 @@ func (s adoptionStory) run(u *helmUser) {
 				continue
 			}
 			u.must(command)
-			states = append(states, u.state(s.workload))
+			states = append(states, stateOf(u.spec(s.workload)))
 		}
 	}
 	u.Expect(slices.Compact(states)).To(Equal(s.states))
-	u.Expect(u.must(spec)).To(Equal(before))
+	u.Expect(u.spec(s.workload)).To(Equal(before))
 	if !strings.Contains(s.values, "replicas: null") {
 		u.must(`helm upgrade mail "$CHART" -n $NS -f own.yaml --set replicas=3`) // Helm still owns the field
 	}
@@ -124,10 +131,12 @@ func (s adoptionStory) run(u *helmUser) {
 // helmUser has a shell, and a folder with files of values.
 type helmUser struct {
 	*WithT
-	t      *testing.T
-	dir    string
-	env    []string
-	values []byte
+	t         *testing.T
+	admin     kubernetes.Interface
+	namespace string
+	dir       string
+	env       []string
+	values    []byte
 }
 
 func (u *helmUser) shell(line string) (string, error) {
@@ -160,12 +169,26 @@ func (u *helmUser) save(values adopt.Tree) {
 	put(u.t, filepath.Join(u.dir, adopt.ValuesFile), string(u.values))
 }
 
-// state is empty if the workload does not exist.
-func (u *helmUser) state(workload string) string {
-	first := "{{.spec.replicas}}"
-	if strings.HasPrefix(workload, "daemonset/") {
-		first = "{{.kind}}"
+// spec is empty if the workload does not exist. A Deployment has the fields of all three kinds that
+// matter here.
+func (u *helmUser) spec(workload string) (spec appsv1.DeploymentSpec) {
+	kind, name, _ := strings.Cut(workload, "/")
+	body, err := u.admin.AppsV1().RESTClient().Get().Namespace(u.namespace).Resource(kind+"s").Name(name).
+		SetHeader("Accept", "application/json").DoRaw(u.t.Context())
+	if !apierrors.IsNotFound(err) {
+		u.Expect(err).NotTo(HaveOccurred())
+		u.Expect(json.Unmarshal(body, &struct{ Spec *appsv1.DeploymentSpec }{&spec})).To(Succeed())
 	}
-	return u.must("kubectl -n $NS get " + workload + " --ignore-not-found -o go-template='" + first +
-		"{{range .spec.template.metadata.annotations}} {{.}}{{end}}'")
+	return spec
+}
+
+func stateOf(spec appsv1.DeploymentSpec) string {
+	count, set := "all", spec.Template.Annotations
+	switch {
+	case spec.Selector == nil:
+		count = "none"
+	case spec.Replicas != nil:
+		count = fmt.Sprint(*spec.Replicas)
+	}
+	return strings.TrimSpace(count + " " + set[annotations.Mode] + " " + set[annotations.Standbys])
 }

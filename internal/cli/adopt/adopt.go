@@ -3,11 +3,13 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -107,7 +109,8 @@ type planner struct {
 	pinned int32
 
 	// future has the workload and its Services after the steps so far.
-	future map[target]metav1.Object
+	future        map[target]metav1.Object
+	addedPolicies []*networkingv1.NetworkPolicy
 }
 
 // Decide makes the plan for a workload.
@@ -136,7 +139,7 @@ func Decide(facts Facts, wish Wish) Plan {
 		p.advise()
 		p.warnAboutSurroundings()
 	}
-	p.checkAutoscaler()
+	p.openPorts()
 	p.askWebhook()
 	if len(p.Blockers) > 0 {
 		p.Steps, p.Optional, p.WayBack, p.Gain, p.GainText = []Step{}, []Step{}, []Step{}, "", ""
@@ -158,10 +161,7 @@ func (p *planner) complete() {
 	}
 	if len(p.acceptedParts()) > 0 {
 		p.addStandbyLater()
-		return
 	}
-	w, _ := p.afterSteps()
-	p.Warnings = append(p.Warnings, podplan.Texts(w.PartFindings(p.claims()))...)
 }
 
 // begin makes the choices that do not depend on the image.
@@ -219,14 +219,19 @@ func (p *planner) set(key, value string) {
 	}
 }
 
-// afterSteps returns the workload and its Services as the steps so far leave them.
+// afterSteps returns the workload and the objects beside it as the steps so far leave them.
 func (p *planner) afterSteps() (review.Workload, review.Cluster) {
-	w, _ := review.AsWorkload(p.withNamespace(p.future[p.workload()]))
-	cluster := review.Cluster{Minor: p.Minor}
+	namespace := p.likeliestNamespace()
+	w, _ := review.AsWorkload(withNamespace(p.future[p.workload()], namespace))
+	cluster := review.ClusterOf(p.Beside)
+	cluster.Minor, cluster.Services, cluster.Policies = p.Minor, nil, append(cluster.Policies, p.addedPolicies...)
 	for _, s := range p.services {
-		if future, ok := p.withNamespace(p.future[serviceTarget(s)]).(*corev1.Service); ok {
-			cluster.Services = append(cluster.Services, future)
+		if future, ok := p.future[serviceTarget(s)].(*corev1.Service); ok {
+			cluster.Services = append(cluster.Services, withNamespace(future, namespace))
 		}
+	}
+	if p.pinned > 0 {
+		cluster.Autoscalers = nil
 	}
 	return w, cluster
 }
@@ -247,26 +252,32 @@ func (p *planner) askWebhook() {
 	default:
 		p.Warnings = append(p.Warnings, podplan.Texts(injection.MeshFindings(result.Pod, cluster.Services...))...)
 	}
-	if p.Helm != nil && len(p.services) == 0 { // no Service can miss its endpoint
-		gap := podplan.Texts(p.trialGap())
-		result.Warnings = slices.DeleteFunc(result.Warnings, func(text string) bool { return slices.Contains(gap, text) })
-	}
-	p.Warnings = append(p.Warnings, result.Warnings...)
+	p.Warnings = append(p.Warnings, podplan.Texts(slices.DeleteFunc(result.Findings, p.omits))...)
 }
 
-// withNamespace returns a copy in the likeliest namespace, if a manifest names none. The name of a
-// lock needs one.
-func (p *planner) withNamespace(o metav1.Object) metav1.Object {
-	object, ok := o.(runtime.Object)
-	if !ok || o.GetNamespace() != "" {
-		return o
+// omits reports whether a finding repeats the plan's parts, or is about a Service that a whole chart
+// does not have.
+func (p *planner) omits(f podplan.Finding) bool {
+	weighsParts := !p.usesPodlease() || len(p.acceptedParts()) > 0
+	return f.Kind == podplan.PartInStandby && weighsParts ||
+		f.Kind == podplan.TrialGap && p.Helm != nil && len(p.services) == 0
+}
+
+// likeliestNamespace guesses if a manifest names none. The name of a lock needs one.
+func (p *planner) likeliestNamespace() string {
+	ofLock, _, _ := strings.Cut(p.today.Template.Annotations[annotations.Lock], "/")
+	if len(validation.IsDNS1123Label(ofLock)) > 0 {
+		ofLock = metav1.NamespaceDefault
 	}
-	namespace, _, _ := strings.Cut(p.today.Template.Annotations[annotations.Lock], "/")
-	if len(validation.IsDNS1123Label(namespace)) > 0 {
-		namespace = metav1.NamespaceDefault
+	return cmp.Or(p.Namespace, ofLock)
+}
+
+// withNamespace returns a copy in the namespace, if the object names none.
+func withNamespace[T metav1.Object](o T, namespace string) T {
+	if object, ok := metav1.Object(o).(runtime.Object); ok && o.GetNamespace() == "" {
+		o, _ = object.DeepCopyObject().(T)
+		o.SetNamespace(namespace)
 	}
-	o, _ = object.DeepCopyObject().(metav1.Object)
-	o.SetNamespace(namespace)
 	return o
 }
 

@@ -153,7 +153,8 @@ func (p *planner) adviseOnChart() {
 	switch {
 	case !p.standbyIsOptional:
 	case p.autoscaler() != nil: // the annotation would compete with the autoscaler
-		p.assume(p.workload(), nest("spec", Tree{"replicas": 2}))
+		p.pinned = 2
+		p.assume(p.workload(), nest("spec", Tree{"replicas": p.pinned}))
 		advise(byHand("For a standby, set the least and the most replicas of %s to 2.", p.scaler()))
 	default:
 		advise(p.standbyStep("Add a standby, but only when the chart renders all of the above."))

@@ -20,13 +20,14 @@ func (p *planner) object(format string, args ...any) {
 	}
 }
 
-// otherUsers returns the other workloads of the chart that ask for podlease. All files count as one
-// chart.
+// otherUsers returns the other workloads of the release that ask for podlease. In files, only two
+// different names show that workloads belong to different releases.
 func (p *planner) otherUsers() (others []review.Workload) {
 	for _, o := range slices.Concat(p.Beside, p.Elsewhere) {
 		other, ok := review.AsWorkload(o)
 		isThis := targetOf(other) == p.workload() && other.Namespace == p.Namespace
-		if ok && !isThis && other.WantsSidecar() && (p.FromFiles || releaseOf(o) == p.Helm.Release) {
+		inRelease := releaseOf(o) == p.Helm.Release || p.FromFiles && (releaseOf(o) == "" || p.Helm.Release == "")
+		if ok && inRelease && !isThis && other.WantsSidecar() {
 			others = append(others, other)
 		}
 	}

@@ -52,8 +52,8 @@ func (p *planner) suggestNames() {
 		return !l.shared() || len(p.sharers(l.service)) > 0
 	}))
 	if len(links) > 0 {
-		step := byHand("Set %s. With the number, the active Pod refuses its share of the clients until its app has "+
-			"started, after each hand-over. With the name, they wait.", describeTargets(links))
+		step := byHand("Set %s. With the number, the next active Pod refuses its share of the clients until its app "+
+			"listens, and kubectl port-forward fails on a standby.", describeTargets(links))
 		if p.Helm == nil {
 			step.Commands = append(p.namePorts(links), p.awaitRollout())
 		}

@@ -38,7 +38,7 @@ func (p *planner) step(text string, commands ...string) {
 }
 
 func (p *planner) planSteps() {
-	p.openNetwork()
+	p.openEgress()
 	if p.Mode == annotations.ModeAsk {
 		p.step("Release code that asks GET $PODLEASE_URL/leader before each step of its task, and goes on only " +
 			"after the status 200. podlease stops nothing in this mode. Without the variable, the code must not do " +

@@ -6,14 +6,11 @@ import (
 	"strings"
 
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
-	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
-	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // MaxNamed is how many workloads a message names. A large chart has about so many.
@@ -55,11 +52,7 @@ func (p *planner) warnAboutSurroundings() {
 		return
 	}
 	others := slices.DeleteFunc(podplan.OwnContainers(p.today.Pod), func(c string) bool { return c == p.today.AppName() })
-	switch {
-	case len(others) > 0 && p.Mode == annotations.ModeCron:
-		p.warn("a Pod skips the command of a run that has succeeded, and its Job then ends only if %s ends by "+
-			"itself: make that a native sidecar", strings.Join(others, ", "))
-	case len(others) > 0 && !p.hasStandbys():
+	if len(others) > 0 && !p.hasStandbys() && p.Mode != annotations.ModeCron { // for cron, the review has more to say
 		p.warn("podlease stops only container %q: %s also runs in each standby",
 			p.today.AppName(), strings.Join(others, ", "))
 	}
@@ -117,16 +110,6 @@ func (p *planner) followAutoscaler() {
 	}
 }
 
-// checkAutoscaler is for an autoscaler that still scales after the steps.
-func (p *planner) checkAutoscaler() {
-	if a := p.autoscaler(); a != nil && p.pinned == 0 {
-		w, _ := p.afterSteps()
-		a = a.DeepCopy()
-		a.Namespace = w.Namespace // a manifest may name none
-		p.Warnings = append(p.Warnings, podplan.Texts(w.Autoscaled(a))...)
-	}
-}
-
 // patchesAutoscaler is false if the autoscaler's owner or a chart would undo a patch.
 func (p *planner) patchesAutoscaler() bool {
 	return p.Helm == nil && metav1.GetControllerOf(p.autoscaler()) == nil
@@ -153,42 +136,4 @@ func (p *planner) pinAutoscaler(replicas int32, why string) {
 	limits := Tree{"minReplicas": max(replicas, 1), "maxReplicas": max(replicas, 1)}
 	p.step("Give the autoscaler one number of replicas, or delete it. "+why,
 		p.merge(autoscalerTarget(a), nest("spec", limits)))
-}
-
-// openNetwork comes first, because a policy can keep all new Pods from Redis or from their clients.
-func (p *planner) openNetwork() {
-	var ingress, egress []string
-	for _, policy := range all[*networkingv1.NetworkPolicy](p.Beside) {
-		selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
-		if err != nil || !selector.Matches(labels.Set(p.today.Template.Labels)) {
-			continue
-		}
-		types := policy.Spec.PolicyTypes
-		if len(types) == 0 || slices.Contains(types, networkingv1.PolicyTypeIngress) {
-			ingress = append(ingress, policy.Name)
-		}
-		if len(types) == 0 && len(policy.Spec.Egress) > 0 || slices.Contains(types, networkingv1.PolicyTypeEgress) {
-			egress = append(egress, policy.Name)
-		}
-	}
-	if len(egress) > 0 {
-		p.step(fmt.Sprintf("Allow the Pods to reach DNS, the Redis nodes and the API server. NetworkPolicy %s limits "+
-			"their egress.", strings.Join(egress, ", ")))
-	}
-	policies := slices.Compact(slices.Sorted(slices.Values(slices.Concat(ingress, egress))))
-	if len(policies) > 0 && p.reach == byForwarder {
-		p.step(fmt.Sprintf("Allow the forwarder's ports beside NetworkPolicy %s: %s. A targetPort with a name "+
-			"leads to these, and not to the app's own number.", strings.Join(policies, ", "), p.forwarderPorts()))
-	}
-}
-
-func (p *planner) forwarderPorts() string {
-	var texts []string
-	for _, l := range p.forwarded() {
-		if forwards, err := podsettings.ParseForwards(l.forwardName()); err == nil {
-			texts = append(texts, fmt.Sprintf("%d for clients, and %d between the Pods in both directions",
-				forwards[0].Listen, forwards[0].Peer))
-		}
-	}
-	return strings.Join(slices.Compact(slices.Sorted(slices.Values(texts))), "; ")
 }

@@ -40,8 +40,8 @@ type reader struct {
 	copied  int
 }
 
-// Read returns the workloads, Services, claims, autoscalers and NetworkPolicies of all documents.
-// A workload of another kind is a [Foreign]. Read skips all other objects.
+// Read returns the workloads, Services, claims, autoscalers, NetworkPolicies, LimitRanges and quotas
+// of all documents. A workload of another kind is a [Foreign]. Read skips all other objects.
 func Read(from io.Reader) ([]metav1.Object, error) {
 	text, err := io.ReadAll(io.LimitReader(from, maxSize+1))
 	if err != nil {
@@ -191,6 +191,10 @@ func newObject(kind schema.GroupKind) metav1.Object {
 		return &corev1.Service{}
 	case "PersistentVolumeClaim":
 		return &corev1.PersistentVolumeClaim{}
+	case "LimitRange":
+		return &corev1.LimitRange{}
+	case "ResourceQuota":
+		return &corev1.ResourceQuota{}
 	case "HorizontalPodAutoscaler.autoscaling": // all versions have the same target and limits
 		return &autoscalingv2.HorizontalPodAutoscaler{}
 	case "ScaledObject.keda.sh":

@@ -86,6 +86,19 @@ var _ = Describe("podlease adopt", func() {
 		Expect(again.Warnings).To(BeEmpty())
 	}, SpecTimeout(timeout))
 
+	It("names a LimitRange that would refuse the forwarder", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "adopt-limits")
+		createDeployment(ctx, ns, "orders", withCommand)
+		createService(ctx, ns, "orders", map[string]string{"app": "orders"})
+		Expect(admin.CoreV1().LimitRanges(ns).Create(ctx, &corev1.LimitRange{
+			ObjectMeta: metav1.ObjectMeta{Name: "small"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{
+				Type: corev1.LimitTypeContainer, Max: corev1.ResourceList{"cpu": resource.MustParse("200m")},
+			}}},
+		}, metav1.CreateOptions{})).Error().NotTo(HaveOccurred())
+		Expect(adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/orders", "-o=json")).Warnings).
+			To(ContainElement(MatchRegexp(`LimitRange small .* "podlease-forwarder"`)))
+	}, SpecTimeout(timeout))
+
 	It("has no steps for a Deployment whose Pods an Argo Rollout runs", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "adopt-rollout")
 		createDeployment(ctx, ns, "orders", withCommand)

@@ -1,0 +1,52 @@
+package adopt
+
+import (
+	"slices"
+	"strings"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+// openEgress comes first, because a policy can keep all new Pods from Redis.
+func (p *planner) openEgress() {
+	var names []string
+	for _, policy := range all[*networkingv1.NetworkPolicy](p.Beside) {
+		selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
+		types := policy.Spec.PolicyTypes
+		limits := len(types) == 0 && len(policy.Spec.Egress) > 0 || slices.Contains(types, networkingv1.PolicyTypeEgress)
+		if err == nil && limits && selector.Matches(labels.Set(p.today.Template.Labels)) {
+			names = append(names, policy.Name)
+		}
+	}
+	if len(names) > 0 {
+		p.Steps = append(p.Steps, byHand("Allow the Pods to reach DNS, the Redis nodes and the API server. "+
+			"NetworkPolicy %s limits their egress.", strings.Join(names, ", ")))
+	}
+}
+
+// openPorts puts the missing NetworkPolicies before all other steps, and ends the way back with their
+// deletion. They fit each Service as it is today, and as the optional steps leave it.
+func (p *planner) openPorts() {
+	w, cluster := p.afterSteps()
+	for _, s := range p.services {
+		cluster.Services = append(cluster.Services, withNamespace(s, w.Namespace))
+	}
+	p.addedPolicies = w.MissingPolicies(cluster)
+	if len(p.addedPolicies) == 0 {
+		return
+	}
+	open := byHand("Open the forwarder's ports, which your NetworkPolicies close. Only the workload's own Pods, and " +
+		"the clients that your policies admit to the app, get access.")
+	names := []string{"delete", "networkpolicy"}
+	for _, policy := range p.addedPolicies {
+		policy.Namespace = p.Namespace // the checks have guessed one if the manifest names none
+		open.Commands = append(open.Commands, shell("echo", compactJSON(policy))+" | "+p.kubectl("apply", "-f", "-"))
+		names = append(names, policy.Name)
+	}
+	p.Steps = slices.Insert(p.Steps, 0, open)
+	if len(p.WayBack) > 0 {
+		p.WayBack = append(p.WayBack, Step{Text: "Delete the added policies.", Commands: []string{p.kubectl(names...)}})
+	}
+}
