@@ -55,10 +55,10 @@ spec:
         ports:
         - name: redis
           containerPort: 6379
-        # The Pod is Ready after the quarantine (31 s by default). An update then restarts the
-        # next node only when this one grants leases again.
+        # The Pod is Ready after a DNS cache of 30 s and the quarantine (31 s by default). An update
+        # then restarts the next node only when this one grants leases again.
         readinessProbe:
-          initialDelaySeconds: 45
+          initialDelaySeconds: 70
           tcpSocket: {port: redis}
           periodSeconds: 2
         resources:

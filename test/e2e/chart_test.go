@@ -131,7 +131,7 @@ func specsOfUpgradeAndUninstall(shop workload) {
 		v.expectOneLabel()
 		v.expectOnlyHolder(start, run)
 		install(ctx)
-	}, SpecTimeout(8*time.Minute))
+	}, SpecTimeout(10*time.Minute))
 
 	It("leaves workloads active when it is uninstalled, and blocks only new Pods", smoke, func(ctx context.Context) {
 		v := shop.watch(ctx)
@@ -152,7 +152,8 @@ func specsOfUpgradeAndUninstall(shop workload) {
 		v.expectOneLabel()
 		v.expectExclusion()
 		start := boottime.Now()
-		kubectl(ctx, "delete", "namespace", shop.namespace, system, "--timeout=2m") // includes the Redis nodes
+		killRedis(ctx)
+		kubectl(ctx, "delete", "namespace", system, shop.namespace, "--timeout=2m") // includes the Redis nodes
 		report("both namespaces deleted", "%v", (boottime.Now() - start).Round(time.Millisecond))
 		for _, name := range []string{shop.namespace, system} {
 			_, err = client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})

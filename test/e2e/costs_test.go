@@ -225,6 +225,7 @@ func withoutRedis(ctx context.Context, v *view, _ recorder.Run) {
 	GinkgoHelper()
 	DeferCleanup(func(ctx context.Context) { scaleRedis(ctx, "3") })
 	start := boottime.Now()
+	killRedis(ctx)
 	scaleRedis(ctx, "0")
 	Expect(v.WaitNone(ctx)).To(Succeed())
 	sleep(ctx, start+5*ttl-boottime.Now())

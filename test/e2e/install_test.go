@@ -55,6 +55,7 @@ func installArgs(values ...string) []string {
 func uninstall(ctx context.Context) {
 	GinkgoHelper()
 	helm(ctx, "uninstall", "podlease", "--ignore-not-found")
+	killRedis(ctx)
 	kubectl(ctx, "delete", "namespace", system, "--ignore-not-found")
 	// On Kubernetes 1.30, kubectl delete fails if its selector matches no policy.
 	now, kept := metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "app.kubernetes.io/part-of=podlease"}
@@ -63,6 +64,13 @@ func uninstall(ctx context.Context) {
 	Expect(client.SchedulingV1().PriorityClasses().DeleteCollection(ctx, now, kept)).To(Succeed())
 	Expect(admission.ValidatingAdmissionPolicyBindings().DeleteCollection(ctx, now, kept)).To(Succeed())
 	Expect(admission.ValidatingAdmissionPolicies().DeleteCollection(ctx, now, kept)).To(Succeed())
+}
+
+// killRedis deletes the Redis Pods without the time for which they would keep serving. Their
+// StatefulSet replaces them, unless the caller deletes it or scales it down right away.
+func killRedis(ctx context.Context) {
+	GinkgoHelper()
+	kubectl(ctx, "delete", "pods", "--namespace", system, "--selector", redisPods, "--grace-period=1", "--wait=false")
 }
 
 // undoMakeInstall removes the release and the Deployments and Services of the manual. make install

@@ -112,6 +112,8 @@ func webAppRecipe(a *app) {
 
 	scaleRedis := func(replicas string) { a.onHost("kubectl", "scale", "--namespace", system, redisNodes, replicas) }
 	a.expectNoLoss("Redis is down for 50 s, and a new Pod starts", func() {
+		a.onHost("kubectl", "delete", "pods", "--namespace", system, "--selector", redisPods, "--grace-period=1",
+			"--wait=false")
 		scaleRedis("--replicas=0")
 		defer scaleRedis("--replicas=3")
 		a.wait(2 * ttl)
