@@ -43,17 +43,18 @@ func (r *run) maintain(s setting, subject, control workload) {
 		r.settle(subject, control)
 		r.Eventually(r.unplacedRedisPods).WithTimeout(time.Minute).WithPolling(time.Second).Should(BeZero())
 	}
-	if s.Full {
-		defer r.crowd()()
-	}
-	for _, op := range s.Planned {
-		end := r.begin(op, subject, control)
-		r.settle(subject, control)
-		end()
-	}
-	uncordon()
+	r.whileFull(s.Full, func() {
+		for _, op := range s.Planned {
+			end := r.begin(op, subject, control)
+			r.settle(subject, control)
+			end()
+		}
+	})
 	if s.Drained != "" {
-		r.expectRedisPodsKeepAPlace()
+		r.whileFull(s.Full, func() { // anew, because a large Pod may have preempted the ballast
+			uncordon()
+			r.expectRedisPodsKeepAPlace()
+		})
 	}
 
 	ours, theirs := since(began, r.seen.failures(subject)), since(began, r.seen.failures(control))

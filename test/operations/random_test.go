@@ -47,16 +47,13 @@ func (c *cluster) round(t *testing.T, seed uint64) {
 	}
 	t.Log("recovered after", r.recover())
 
-	makeRoom := func() {}
-	if s.Full {
-		makeRoom = r.crowd()
-	}
-	var operations sync.WaitGroup
-	for _, op := range r.draw(rand.New(rand.NewPCG(seed, 0))) {
-		operations.Go(op)
-	}
-	operations.Wait()
-	makeRoom() // a Redis Pod preempts no other Pod
+	r.whileFull(s.Full, func() {
+		var operations sync.WaitGroup
+		for _, op := range r.draw(rand.New(rand.NewPCG(seed, 0))) {
+			operations.Go(op)
+		}
+		operations.Wait()
+	})
 	t.Log("recovered after", r.recover())
 
 	for _, w := range r.workloads {

@@ -97,15 +97,23 @@ func enforcePolicies(t *testing.T) {
 	}
 }
 
-// crowd leaves no CPU free. One Pod of ballast takes most of each machine, also of a cordoned one. A
-// queue of small Pods takes the rest, and each place that becomes free. The workloads preempt the queue.
-func (r *run) crowd() (end func()) {
+// whileFull calls do. If full is set, no CPU is free meanwhile. One Pod of ballast takes most of each
+// machine, also of a cordoned one. A queue of small Pods takes the rest, and each place that becomes
+// free. The workloads preempt these Pods, but a Redis Pod does not.
+func (r *run) whileFull(full bool, do func()) {
+	if !full {
+		do()
+		return
+	}
 	const small, perMachine = 50, 4
 	const pod = `terminationGracePeriodSeconds: 1,
   containers: [{name: idle, image: "registry.k8s.io/pause:3.10", resources: {requests: {cpu: %dm}}}]`
+	// The view can still have the Pods of an earlier call.
+	others := slices.DeleteFunc(slices.Clone(r.view.Load().pods),
+		func(p corev1.Pod) bool { return p.Labels["crowd"] != "" })
 	var manifests strings.Builder
 	for _, machine := range machines {
-		free := r.capacity - requestedCPU(r.view.Load().pods, machine)
+		free := r.capacity - requestedCPU(others, machine)
 		fmt.Fprintf(&manifests, `---
 {apiVersion: v1, kind: Pod, metadata: {name: ballast-%[1]s, labels: {crowd: ballast}}, spec: {
   priorityClassName: ballast, nodeSelector: {kubernetes.io/hostname: %[1]s}, tolerations: [{operator: Exists}], %s}}
@@ -118,10 +126,12 @@ func (r *run) crowd() (end func()) {
 `, (len(machines)+2)*perMachine, fmt.Sprintf(pod, small))
 	r.log("Pods of a low priority fill the cluster")
 	r.must(manifests.String(), r.kubectl("apply", "--filename=-")...)
-	return func() {
-		r.must("", r.kubectl("delete", "replicasets,pods", "--selector=crowd", "--wait=false")...)
+	defer func() {
+		r.must("", r.kubectl("delete", "replicasets,pods", "--selector=crowd", "--cascade=foreground")...)
 		r.log("end: the full cluster")
-	}
+	}()
+	sleep(r.t.Context(), steady) // the scheduler places them
+	do()
 }
 
 // requestedCPU returns the millicores that these Pods request on a machine while they run.
