@@ -192,7 +192,7 @@ func keepsAuthority(i installation) {
 		i.Expect(err).To(MatchError(ContainSubstring(`conflict with "podlease-controller"`)))
 		i.install(chart, own, "--force-conflicts")
 	}
-	i.Expect(i.kubectl("get", webhook, authority)).To(ConsistOf("bmV3"))
+	i.Expect(i.kubectl("get", webhook, authority)).To(ConsistOf("bmV3", "bmV3"))
 }
 
 func keepsStatefulSet(i installation) {

@@ -48,6 +48,35 @@ webhooks:
       object.metadata.?annotations.orValue({}).exists(k, k.startsWith('podlease.io/')) ||
       object.metadata.?labels.orValue({}).exists(k, k.startsWith('podlease.io/'))
   {{- include "podlease.notDeclined" . | nindent 2 }}
+# Sets the replicas for podlease.io/standbys. It always fails closed: a write that it misses would remove a
+# standby, or leave two Pods without podlease. It does not get kubectl scale, which writes a subresource.
+- name: standbys.podlease.io
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  failurePolicy: Fail
+  timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
+  matchPolicy: Equivalent
+  clientConfig:
+    {{- with .Values.webhook.certificate.caBundle }}
+    caBundle: {{ b64enc . }}
+    {{- end }}
+    service:
+      name: {{ include "podlease.fullname" . }}-webhook
+      namespace: {{ .Release.Namespace }}
+      path: /standbys
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    resources: [deployments, statefulsets]
+    operations: [CREATE, UPDATE]
+    scope: Namespaced
+  {{- with .Values.webhook.namespaceSelector }}
+  namespaceSelector:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  matchConditions:
+  {{- include "podlease.changesStandbys" . | nindent 2 }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration

@@ -14,3 +14,5 @@ tests:
   - equal: {path: "webhooks[0].namespaceSelector", value: {matchLabels: {team: a}}}
   - equal: {path: "webhooks[0].objectSelector", value: {matchLabels: {tier: b}}}
   - equal: {path: "webhooks[0].failurePolicy", value: Ignore}
+  - equal: {path: "webhooks[1].namespaceSelector", value: {matchLabels: {team: a}}}
+  - equal: {path: "webhooks[1].failurePolicy", value: Fail}

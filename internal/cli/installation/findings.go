@@ -92,7 +92,7 @@ func (e *examination) review(w cluster.Workload, facts review.Cluster) []podplan
 	lacksPods := pods < w.WantedPods || w.Failure != ""
 	meta := podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
 	typos := podsettings.Unknown(meta, facts.Installation())
-	findings := review.CheckOffline(w.Workload, facts).Findings
+	findings := append(review.CheckOffline(w.Workload, facts).Findings, w.MissingStandby()...)
 	for _, f := range findings {
 		if f.Kind == podplan.LeaseNotObeyed { // the check unobeyed also knows whether the app asks
 			continue
@@ -110,6 +110,7 @@ var (
 		podplan.MisplacedSetting, podplan.SelectorHasRole, podplan.GuessedApp, podplan.UnstableLock,
 		podplan.ReachesStandbys, podplan.UpdateStalls, podplan.BypassesForwarder, podplan.ForwarderGap,
 		podplan.MeshClearText, podplan.HealthCheckLost, podplan.WaitsForProbe, podplan.ClientPortClosed,
+		podplan.StandbyMissing, podplan.StandbysUnused,
 	}
 	// refusals count only while the workload lacks a Pod, because doctor may not know the sizes that
 	// the installation gives to podlease's containers.

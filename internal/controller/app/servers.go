@@ -116,6 +116,9 @@ func (a *app) webhooks() (http.Handler, error) {
 	mux.Handle(webhook.CheckPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Workloads{
 		Settings: settings, Quorums: a.namespaces, Conflicts: check, Live: a.live, Log: a.log.WithName("workloads"),
 	}})
+	mux.Handle(webhook.StandbysPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Standbys{
+		Live: a.live, Log: a.log.WithName("standbys"),
+	}})
 	return a.closeWhenDraining(webhook.Limited(mux)), nil
 }
 

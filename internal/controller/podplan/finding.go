@@ -37,6 +37,11 @@ const (
 	QuotaTooSmall    FindingKind = "quota-too-small"
 	OtherWarning     FindingKind = "workload-warning"
 
+	StandbyMissing  FindingKind = "standby-missing"
+	StandbysRemoved FindingKind = "standbys-removed"
+	StandbysUnused  FindingKind = "standbys-unused"
+	OldPodsScaled   FindingKind = "old-pods-scaled"
+
 	BypassesForwarder FindingKind = "service-bypasses-forwarder"
 	ForwarderGap      FindingKind = "forwarder-gap"
 	PortNotForwarded  FindingKind = "port-not-forwarded"

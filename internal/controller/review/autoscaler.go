@@ -18,8 +18,13 @@ func (w Workload) autoscalers(c Cluster) (out []podplan.Finding) {
 // Autoscaled checks an autoscaler, if it is the workload's. The utilization of a whole Pod includes
 // the requests of the idle sidecar, so a saturated app can stay below the target.
 func (w Workload) Autoscaled(a *autoscalingv2.HorizontalPodAutoscaler) []podplan.Finding {
-	if ref := a.Spec.ScaleTargetRef; !w.WantsSidecar() || ref.Kind != w.Kind || ref.Name != w.Name ||
-		replicas(a.Spec.MinReplicas) >= a.Spec.MaxReplicas {
+	if ref := a.Spec.ScaleTargetRef; !w.WantsSidecar() || ref.Kind != w.Kind || ref.Name != w.Name {
+		return nil
+	}
+	if w.Standbys() > 0 {
+		return w.scaledBy("the autoscaler " + a.Name)
+	}
+	if replicas(a.Spec.MinReplicas) >= a.Spec.MaxReplicas {
 		return nil
 	}
 	for _, m := range a.Spec.Metrics {

@@ -21,7 +21,7 @@ func (w Workload) Findings(c Cluster) []podplan.Finding {
 	}
 	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),
 		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c), w.longStop(), w.forwarding(c), w.loadBalancers(c),
-		w.lostCapabilities(), w.canary(), w.autoscalers(c), c.PodFindings(w.Outline))
+		w.lostCapabilities(), w.unusedStandbys(), w.canary(), w.autoscalers(c), c.PodFindings(w.Outline))
 }
 
 // PodFindings are those [Workload.Findings] that need only a Pod. A running Pod can have more of

@@ -45,6 +45,7 @@ type Workload struct {
 	// Outline is that of a Pod as the workload's controller would create it.
 	podplan.Outline
 
+	object      metav1.Object
 	outside     []map[string]string // the annotations outside the Pod template
 	generated   bool
 	job         *batchv1.Job
@@ -83,7 +84,7 @@ func AsWorkload(object any) (w Workload, ok bool) {
 
 func workload(kind string, o metav1.Object, template corev1.PodTemplateSpec, path *field.Path) Workload {
 	return Workload{
-		Kind: kind, Namespace: o.GetNamespace(), Name: o.GetName(),
+		Kind: kind, Namespace: o.GetNamespace(), Name: o.GetName(), object: o,
 		Template: template, Path: path, outside: []map[string]string{o.GetAnnotations()}, generated: podplan.Generated(o),
 	}
 }

@@ -48,6 +48,20 @@ func (w *Workloads) services(ctx context.Context, workload review.Workload) (out
 	return out
 }
 
+// pods returns the Pods of a workload whose count grows, or nil if it cannot read them.
+func (w *Workloads) pods(ctx context.Context, write review.Write) (out []corev1.Pod) {
+	if !write.Grows(write.Written.Replicas()) {
+		return nil
+	}
+	w.lookUp(ctx, func(ctx context.Context) {
+		var err error
+		if out, err = podsOf(ctx, w.Live, write.Written); err != nil {
+			w.Log.Error(err, "pods of a workload not checked", "namespace", write.Written.Namespace)
+		}
+	})
+	return out
+}
+
 // claims returns those claims of a workload with standbys that exist, and that it can read.
 func (w *Workloads) claims(ctx context.Context, workload review.Workload) (out []*corev1.PersistentVolumeClaim) {
 	var names []string

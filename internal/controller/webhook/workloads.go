@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 )
 
@@ -40,14 +41,19 @@ var _ admission.Handler = (*Workloads)(nil)
 func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission.Response {
 	ctx, cancel := context.WithTimeout(ctx, callBudget)
 	defer cancel()
-	now, err := w.review(ctx, req.Kind.Kind, req.Namespace, req.Object.Raw)
+	if newWorkload(req.Kind.Kind) == nil {
+		return admission.Allowed("")
+	}
+	write, err := readWrite(req)
 	if err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: %w", err))
 	}
-	now.Warnings = append(now.Warnings, w.conflict(ctx, now.Pod)...)
+	now := w.review(ctx, write.Written)
+	write.Pods = w.pods(ctx, write)
+	now.Warnings = slices.Concat(now.Warnings, podplan.Texts(write.Findings()), w.conflict(ctx, now.Pod))
 	var before review.Result
 	if req.Operation == admissionv1.Update && (now.Refusal != nil || len(now.Hints) > 0) {
-		before, _ = w.review(ctx, req.Kind.Kind, req.Namespace, req.OldObject.Raw) // empty after an error
+		before = w.review(ctx, write.Stored)
 	}
 	if !slices.Equal(before.Hints, now.Hints) { // a user cannot silence a hint, so it appears only once
 		now.Warnings = append(now.Warnings, now.Hints...)
@@ -82,25 +88,34 @@ func sameRefusal(a, b review.Result) bool {
 	return a.Refusal != nil && b.Refusal != nil && a.Refusal.Error() == b.Refusal.Error()
 }
 
-func (w *Workloads) review(ctx context.Context, kind, namespace string, raw []byte) (review.Result, error) {
-	object := newWorkload(kind)
-	if object == nil {
-		return review.Result{}, nil
-	}
-	if err := json.Unmarshal(raw, object); err != nil {
-		return review.Result{}, fmt.Errorf("read the %s: %w", kind, err)
-	}
-	object.SetNamespace(namespace)
-	workload, ok := review.AsWorkload(object)
-	if !ok {
-		return review.Result{}, nil
-	}
-	settings, err := withAccess(ctx, w.Quorums, w.Settings, namespace, workload.Template.Annotations)
+func (w *Workloads) review(ctx context.Context, workload review.Workload) review.Result {
+	settings, err := withAccess(ctx, w.Quorums, w.Settings, workload.Namespace, workload.Template.Annotations)
 	if err != nil { // accept the workload, because the webhook for Pods checks the quorum again
-		w.Log.Error(err, "quorum of a workload not checked", "namespace", namespace, "name", workload.Name)
+		w.Log.Error(err, "quorum of a workload not checked", "namespace", workload.Namespace, "name", workload.Name)
 	}
 	beside := review.Cluster{Services: w.services(ctx, workload), Claims: w.claims(ctx, workload)}
-	return review.Check(workload, settings, beside), nil
+	return review.Check(workload, settings, beside)
+}
+
+// readWrite reads the workload of a request, and for an update also the stored one.
+func readWrite(req admission.Request) (write review.Write, err error) {
+	if write.Written, err = readWorkload(req, req.Object.Raw); err == nil && req.Operation == admissionv1.Update {
+		write.Stored, err = readWorkload(req, req.OldObject.Raw)
+	}
+	return write, err
+}
+
+func readWorkload(req admission.Request, raw []byte) (review.Workload, error) {
+	object := newWorkload(req.Kind.Kind)
+	if object == nil {
+		return review.Workload{}, fmt.Errorf("the kind %q is no workload", req.Kind.Kind)
+	}
+	if err := json.Unmarshal(raw, object); err != nil {
+		return review.Workload{}, fmt.Errorf("read the %s: %w", req.Kind.Kind, err)
+	}
+	object.SetNamespace(req.Namespace)
+	workload, _ := review.AsWorkload(object) // it knows each kind of newWorkload
+	return workload, nil
 }
 
 func newWorkload(kind string) client.Object {
