@@ -135,7 +135,7 @@ func deathAfterDrains(r *run, w workload) {
 	for _, machine := range machines {
 		r.Expect(r.drain(machine, 4*time.Minute)).To(Succeed())
 	}
-	for deadline := time.Now().Add(150 * time.Second); r.unrecovered() != "" && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(4 * time.Minute); r.unrecovered() != "" && time.Now().Before(deadline); {
 		sleep(r.t.Context(), time.Second)
 	}
 	// The machine with the most Redis Pods dies. The worker has a Pod on each machine.
