@@ -51,6 +51,18 @@ var _ = add(
 		bound: bound{idle: 5 * time.Second, why: "requests wait until the command listens"},
 	},
 	row{
+		name: "forward-number-stop", event: "rollout behind a Service by number; the app needs 15 s to stop",
+		manifest: "forwarded-number.yaml", patches: []string{container(`env: [{name: STOP, value: "15"}]`)},
+		client: get("/").within(30 * time.Second), do: restart,
+		bound: bound{requests: 3, idle: 18 * time.Second, why: "requests wait for the old app's exit"},
+	},
+	row{
+		name: "forward-number-start", event: "deletion behind a Service by number; the next app starts in 3 s",
+		manifest: "forwarded-number.yaml", patches: []string{container(`env: [{name: START, value: "3"}]`)},
+		client: get("/").within(30 * time.Second), do: deleteHolder,
+		bound: bound{requests: 30, idle: 6 * time.Second, why: "a Pod refuses clients until its app listens"},
+	},
+	row{
 		name: "forward-recreate", event: "`Recreate` of a server",
 		manifest: "forwarded.yaml", patches: []string{recreate}, client: get("/"), do: restart,
 		alone: true, bound: newForwarder,

@@ -175,3 +175,47 @@ func TestTheForwarderGetsANewGracePeriodAtOnce(t *testing.T) {
 		t.Errorf("got %+v, want an order with the grace period of the deletion", u)
 	}
 }
+
+func TestOnlyACommandThatEndsForGoodLosesItsPorts(t *testing.T) {
+	deleted, draining := active.Leadership, election.Leadership{Term: active.Term}
+	deleted.Ending.Deletion = election.DeletionCertain
+	for name, tt := range map[string]struct {
+		then            election.Leadership
+		announced, want bool
+	}{
+		"a signal within a term, such as a reload":  {active.Leadership, true, false},
+		"a deletion, before the signal":             {deleted, false, false},
+		"a deletion":                                {deleted, true, true},
+		"an end that podlease exec has not noticed": {draining, false, false},
+		"the end of a term":                         {draining, true, true},
+	} {
+		p := granted()
+		p.Update(s, Facts{Leadership: active.Leadership, HasCommand: true})
+		if tt.announced {
+			p.Hold(s, active.Term)
+		}
+		for _, now := range []time.Duration{s, 60 * s} {
+			if got := p.Update(now, Facts{Leadership: tt.then, HasCommand: true}).Order.Stopping; got != tt.want {
+				t.Errorf("%s: at %v, Stopping is %t, want %t", name, now, got, tt.want)
+			}
+		}
+	}
+}
+
+func TestAResumeNeedsANewConfirmationOfFreePorts(t *testing.T) {
+	p := granted()
+	confirm := func(l election.Leadership) {
+		order := p.Update(s, Facts{Leadership: l, HasCommand: true}).Order
+		p.Receive(s, protocol.Report{Order: order.Number, Shares: true})
+	}
+	confirm(active.Leadership)
+	p.Hold(s, active.Term)
+	confirm(election.Leadership{Term: active.Term})
+	if p.PortsFree(active.Term) {
+		t.Error("the ports count as free, although the forwarder may have taken them in the drain")
+	}
+	confirm(active.Leadership)
+	if !p.PortsFree(active.Term) {
+		t.Error("the ports do not count as free after the confirmation")
+	}
+}
