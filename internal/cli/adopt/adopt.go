@@ -18,6 +18,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // Facts are what a cluster or a manifest says.
@@ -253,6 +254,9 @@ func (p *planner) askWebhook() {
 		p.Warnings = append(p.Warnings, podplan.Texts(injection.MeshFindings(result.Pod, cluster.Services...))...)
 	}
 	p.Warnings = append(p.Warnings, podplan.Texts(slices.DeleteFunc(result.Findings, p.omits))...)
+	if result.Pod != nil {
+		p.warnAboutForwarderCPU(result.Pod)
+	}
 }
 
 // omits reports whether a finding repeats the plan's parts, or is about a Service that a whole chart
@@ -261,6 +265,18 @@ func (p *planner) omits(f podplan.Finding) bool {
 	weighsParts := !p.usesPodlease() || len(p.acceptedParts()) > 0
 	return f.Kind == podplan.PartInStandby && weighsParts ||
 		f.Kind == podplan.TrialGap && p.Helm != nil && len(p.services) == 0
+}
+
+// warnAboutForwarderCPU names a limit that the user has not chosen.
+func (p *planner) warnAboutForwarderCPU(injected *corev1.Pod) {
+	forwarder := podview.Named(injected.Spec.InitContainers, podview.ForwarderName)
+	if forwarder == nil || p.today.Template.Annotations[annotations.ForwardCPU] != "" {
+		return
+	}
+	if limit, limited := forwarder.Resources.Limits[corev1.ResourceCPU]; limited {
+		p.warn("all containers have a CPU limit, so the forwarder gets one too, by default %s, which slows a busy "+
+			"server: choose it with %s", &limit, annotations.ForwardCPU)
+	}
 }
 
 // likeliestNamespace guesses if a manifest names none. The name of a lock needs one.

@@ -100,7 +100,8 @@ func (p *planner) addStandbyToChart() {
 	default:
 		p.Annotations[annotations.Standbys] = "1"
 		p.Patch = p.annotationPatch()
-		p.Steps = append(p.Steps, p.standbyStep("Add a standby. podlease raises the replicas, and the chart keeps saying 1."))
+		p.Steps = append(p.Steps,
+			p.standbyStep("For a standby, add this to "+ValuesFile+", and upgrade. The chart keeps saying one replica."))
 	}
 }
 
@@ -176,8 +177,12 @@ func (p *planner) adviseOnChart() {
 		// Helm 4 can return to Recreate only if it has set these limits itself.
 		strategy := Tree{"rollingUpdate": Tree{"maxSurge": "25%", "maxUnavailable": "25%"}}
 		overlay(strategy, p.strategy(p.finalReplicas()))
+		text := "Use RollingUpdate"
+		if p.addsAffinity {
+			text += ", but only with the affinity"
+		}
 		advise(p.setValues("spec", Tree{"strategy": strategy},
-			"Use RollingUpdate. With Recreate, each rollout ends all Pods, instead of handing over."))
+			text+". With Recreate, each rollout ends all Pods, instead of handing over."))
 	}
 	if len(p.services) > 0 && len(p.trialGap()) > 0 {
 		advise(p.setValues("spec", minReady(),

@@ -9,7 +9,6 @@ import (
 
 	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
-	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // Part is a [review.Part] that keeps the steps from adding a replica, unless the user accepts it.
@@ -142,8 +141,8 @@ func (p *planner) addStandbyLater() {
 
 // followStandbys counts the replicas that the webhook will add to a manifest.
 func (p *planner) followStandbys() {
-	if p.FromFiles && p.shape.replicas == 1 && p.today.Exec {
-		p.shape.replicas += podsettings.Standbys(p.today.Template.Annotations)
+	if p.FromFiles && p.shape.replicas == 1 && p.today.Standbys() > 0 {
+		p.shape.replicas += p.today.Standbys()
 		p.assume(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas}))
 	}
 }
