@@ -121,7 +121,7 @@ var (
 var sections = map[podplan.FindingKind]problem{
 	podplan.ClientPortClosed: clientPortClosed, podplan.PolicyOmitsPort: clientPortClosed,
 	podplan.SizeRefused: containersDoNotFit, podplan.QuotaTooSmall: containersDoNotFit,
-	podplan.RunNeverEnds: runNeverEnds,
+	podplan.RunNeverEnds: runNeverEnds, podplan.StandbyMissing: standbyMissing,
 }
 
 func (e *examination) addFinding(subject string, f podplan.Finding, isWarning bool) {

@@ -29,6 +29,7 @@ const (
 	sidecarDoesNotAnswer    problem = "sidecar-does-not-answer"
 	sidecarDoesNotRun       problem = "sidecar-does-not-run"
 	sidecarMissing          problem = "sidecar-missing"
+	standbyMissing          problem = "standby-missing"
 	standbysShareMachine    problem = "standbys-share-machine"
 	versionsDiffer          problem = "versions-differ"
 	webhookCallFailed       problem = "webhook-call-failed"

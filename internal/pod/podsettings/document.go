@@ -50,6 +50,28 @@ DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each oth
 | a container named 'podlease' | the sidecar has this name | another name |
 | a container with port 8484 or 8485 | the sidecar uses these ports | 'podlease.io/http-port' |
 
+### standbys
+
+A webhook changes 'replicas' when you write the workload, so a chart or Git can keep saying 1. It
+never adds a Pod whose app would run. With 'standbys: "1"':
+
+| you write | the workload | stored 'replicas' |
+| --- | --- | --- |
+| 1 | is new, or has 0 replicas and no Pod | 2 |
+| 1 | has finished a rollout with 'on-loss: exec', as in the modes 'worker' and 'server' | 2 |
+| 1 | has its standby already, even during a rollout | 2 |
+| 1 | is in another state, or has a Pod without podlease | 1, and a warning |
+| 2, without the annotation or the mode | had the annotation, and 2 replicas | 1, and a warning |
+| any other count, also 0 | | that count |
+
+- A paused Deployment and a StatefulSet with a 'partition' get no standby from 0 replicas, because
+  they may start Pods from the old template.
+- Only a write whose count may change calls the webhook. It fails while the controller is down, or
+  older than the annotation. Scaling to 0 and [the way back](../recipes.md#go-back) still work.
+- 'kubectl scale' bypasses the webhook, and so do autoscalers: do not use both. podlease leaves the
+  count of a workload with a controlling owner, such as an operator.
+- 'podlease doctor' names a workload that [lacks its standby](../runbook.md#standby-missing).
+
 ### Times
 
 3 × renew-interval + node-timeout + stop-budget must be at most 99 % of ttl.
