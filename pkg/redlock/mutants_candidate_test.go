@@ -8,7 +8,7 @@ var candidateMutants = []mutant{
 	endOfTerm("does not wait for a living command", "actors.go", `{goneBy: m.commandGoneBy()}`, `{}`),
 	endOfTerm("does not wait for an app that still answers", "actors.go", `case answers:`, `case false:`),
 	endOfTerm("counts the stop budget of a loss from the step-down", "machine.go", `m.term.budgetFrom = now`, ``),
-	endOfTerm("lets a command finish without a lease", "actors.go", `m.acts[a] && m.Holding()`, `m.acts[a]`),
+	endOfTerm("lets a command finish without a lease", "ending.go", `m.acts[a] && m.Holding()`, `m.acts[a]`),
 	endOfTerm("hides a loss from the function of Lead", "events.go", ` || m.acts[Work]`, ``),
 	endOfTerm("releases beside an app that only a restart stops", "actors.go",
 		`m.Unstopped() && !m.stepsDownOnDelete()`, `false`),
