@@ -3,6 +3,7 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -121,5 +122,33 @@ func TestDoReleasesAfterCloseWhenItsFunctionHasReturned(t *testing.T) {
 				w.t.Errorf("Close took %v, want %v", closing, want)
 			}
 		})
+	}
+}
+
+func TestAWaitNamesItsObstacleAtAnyMoment(t *testing.T) {
+	for name, test := range map[string]struct {
+		prepare  func(*world, *client)
+		obstacle redlock.Obstacle
+		says     string
+	}{
+		"one node is cut off, and another one has restarted": {
+			func(w *world, a *client) { a.nodes[0].Cut(true); w.servers[1].Restart() },
+			redlock.Quarantine, "s left; node node-1",
+		},
+		"the nodes answer probes, but refuse to write": {
+			func(w *world, _ *client) { w.servers[0].Full(true); w.servers[1].Full(true) }, redlock.NoQuorum, "node node-1",
+		},
+	} {
+		for wait := time.Second; wait < 5*time.Second; wait += 370 * time.Millisecond {
+			bubble(t, 3, func(w *world) {
+				a := w.client("a")
+				test.prepare(w, a)
+				_, err := a.Acquire(w.within(wait), "orders")
+				got, ok := errors.AsType[*redlock.WaitError](err)
+				if !ok || got.Obstacle != test.obstacle || !strings.Contains(got.Reason, test.says) {
+					w.t.Errorf("%s: error %#v after %v, want %s and %q", name, err, wait, test.obstacle, test.says)
+				}
+			})
+		}
 	}
 }
