@@ -31,7 +31,7 @@ func (i *injector) sidecar() corev1.Container {
 		ImagePullPolicy: i.pullPolicy(),
 		Command:         []string{program},
 		Args:            i.args(),
-		Env:             slices.Concat(i.env(), i.startEnv(), i.endEnv(), i.restartEnv(), i.healthEnv()),
+		Env:             slices.Concat(i.env(), i.settingsEnv(), i.endEnv(), i.restartEnv(), i.healthEnv()),
 		Ports: []corev1.ContainerPort{{Name: podview.PortName, ContainerPort: i.Set.HTTPPort,
 			Protocol: corev1.ProtocolTCP}},
 		Resources:                i.resources(),
@@ -141,12 +141,12 @@ func (i *injector) env() []corev1.EnvVar {
 	}
 }
 
-// startEnv returns no flag, because an older sidecar would refuse it.
-func (i *injector) startEnv() []corev1.EnvVar {
-	if i.Set.Value(annotations.OnIneligible) != annotations.OnIneligibleWait {
-		return nil
+// settingsEnv returns the variables of the table of settings.
+func (i *injector) settingsEnv() (env []corev1.EnvVar) {
+	for _, v := range i.Set.Variables() {
+		env = append(env, corev1.EnvVar{Name: v.Name, Value: escape(v.Value)})
 	}
-	return []corev1.EnvVar{{Name: "PODLEASE_ON_INELIGIBLE", Value: annotations.OnIneligibleWait}}
+	return env
 }
 
 func (i *injector) controlListen() corev1.EnvVar {
