@@ -4,7 +4,7 @@
 #   docker buildx build --platform linux/amd64,linux/arm64 --target podlease-controller …
 #
 # Each image contains static programs and the certificate authorities: no shell, no package
-# manager. The same source, Go version and VERSION produce the same program. To
+# manager. The same source, Go version, VERSION and COMMIT produce the same program. To
 # get the same image too, set SOURCE_DATE_EPOCH and buildx's rewrite-timestamp=true.
 
 # The compiler always runs on the build machine's own platform. Docker's old builder does
@@ -17,10 +17,13 @@ COPY cmd cmd
 COPY internal internal
 COPY pkg pkg
 ARG VERSION=dev
+# The build has no Git history, so pass --build-arg COMMIT=$(git rev-parse HEAD).
+ARG COMMIT
 # BuildKit sets TARGETARCH to the architecture of the image. Without it, Go builds for the
 # architecture of the build machine.
 ARG TARGETARCH
-ENV CGO_ENABLED=0 GOARCH=${TARGETARCH} GOFLAGS=-buildvcs=false LDFLAGS="-s -w -X main.version=${VERSION}"
+ENV CGO_ENABLED=0 GOARCH=${TARGETARCH} GOFLAGS=-buildvcs=false \
+  LDFLAGS="-s -w -X main.version=${VERSION} -X github.com/podlease/podlease/internal/base/build.commit=${COMMIT}"
 
 FROM scratch AS base
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

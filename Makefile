@@ -211,6 +211,8 @@ test-gitops: image ## Test the chart under Argo CD and enforced NetworkPolicies,
 
 # A release sets VERSION to its Git tag, and passes it to the programs, the images and the chart.
 VERSION ?= $(shell sed -n 's/^appVersion: "\(.*\)"/\1/p' charts/podlease/Chart.yaml)
+# The programs print their commit. It ends with -dirty if the checkout has changes.
+COMMIT ?= $(shell git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 IMAGE_REPOSITORY ?= ghcr.io/podlease
 ARCH ?= $(shell go env GOARCH)
 # Archives for another architecture go to their own folder.
@@ -229,8 +231,8 @@ programs_of = $(1) $(if $(filter podlease podlease-sidecar,$(1)),podlease-exec) 
 image-%: build/image
 	for program in $(call programs_of,$*); do \
 	  CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) go build -buildvcs=false -trimpath \
-	    -ldflags "-s -w -X main.version=$(VERSION)" -o build/$(ARCH)/$$program \
-	    ./$(if $(filter sample-app,$*),test/app,cmd/$$program); \
+	    -ldflags "-s -w -X main.version=$(VERSION) -X github.com/podlease/podlease/internal/base/build.commit=$(COMMIT)" \
+	    -o build/$(ARCH)/$$program ./$(if $(filter sample-app,$*),test/app,cmd/$$program); \
 	done
 	build/image $(patsubst %,--binary build/$(ARCH)/%,$(call programs_of,$*)) --arch $(ARCH) --version $(VERSION) \
 	  --name $(IMAGE_REPOSITORY)/$*:$(VERSION) --out $(IMAGES)/$(*:podlease-%=%).tar

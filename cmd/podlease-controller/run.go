@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
-	"runtime/debug"
 
+	"github.com/podlease/podlease/internal/base/build"
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
@@ -35,25 +34,12 @@ func dispatch(ctx context.Context, args, env []string, stdout io.Writer, log *lo
 		writeHelp(stdout, flags)
 		return nil
 	case errors.Is(err, settings.ErrVersion):
-		_, err := fmt.Fprintf(stdout, "%s %s (%s, %s/%s)\n", program, buildVersion(), runtime.Version(), runtime.GOOS,
-			runtime.GOARCH)
+		_, err := fmt.Fprintln(stdout, build.Describe(program, version))
 		return err
 	case err != nil:
 		return err
 	}
-	return app.Run(ctx, opt, buildVersion(), log)
-}
-
-// buildVersion returns the version of a release build. For other builds, it returns the version
-// that the Go command recorded.
-func buildVersion() string {
-	if version != "" {
-		return version
-	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "(devel)"
+	return app.Run(ctx, opt, build.Version(version), log)
 }
 
 func writeHelp(w io.Writer, flags *settings.Flags) {

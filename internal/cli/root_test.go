@@ -177,7 +177,7 @@ func TestHelpAndVersion(t *testing.T) {
 		},
 		"a command's --version": {args: []string{"step-down", "--version"}, want: []string{"podlease ", runtime.GOOS}},
 
-		"version":   {args: []string{"version"}, want: []string{"podlease ", runtime.GOOS}},
+		"version":   {args: []string{"version", "--client"}, want: []string{"podlease ", runtime.GOOS}},
 		"--version": {args: []string{"--version"}, want: []string{"podlease ", runtime.GOOS}},
 	} {
 		t.Run(name, func(t *testing.T) {

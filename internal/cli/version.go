@@ -2,41 +2,71 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"runtime"
-	"runtime/debug"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/podlease/podlease/internal/base/build"
+	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/installation"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
+const versionAbout = `Prints the version and the commit of this program, and the Go release and platform it was built for.
+
+If the kubeconfig names a cluster, further lines have the versions of the controller and the sidecars
+there, with the number of Pods. For that, you need permission to list Pods, and for their commits to
+get pods/proxy. If the cluster does not answer, the command warns, and still exits with 0.`
+
+// versionTimeout bounds all requests of the command, which must also work without a cluster.
+const versionTimeout = 5 * time.Second
+
 func (t *tool) versionCommand() *cobra.Command {
+	var opt clusterOptions
+	var clientOnly bool
 	return t.command(&cobra.Command{
-		Use: "version", Short: "print the version",
-		Long:    "Prints the version, and the Go release and platform it was built for.",
-		Example: t.examples([2]string{"version", "the version of this program"}),
-	}, func(*settings.Flags) action {
-		return func(context.Context, []string) error {
-			_, err := fmt.Fprint(t.Stdout, t.versionText())
-			return err
+		Use: "version [flags]", Short: "print the versions of this program and of the cluster's podlease",
+		Long: versionAbout,
+		Example: t.examples(
+			[2]string{"version", "this program, the controller and the sidecars"},
+			[2]string{"version --client", "only this program"},
+		),
+	}, func(flags *settings.Flags) action {
+		opt.addConnectionFlags(flags)
+		flags.Bool(&clientOnly, false, settings.Flag{Name: "client", Usage: "do not ask a cluster"})
+		return func(ctx context.Context, _ []string) error {
+			if _, err := fmt.Fprint(t.Stdout, t.versionText()); err != nil || clientOnly {
+				return err
+			}
+			err := t.printClusterVersions(ctx, opt.Config)
+			if err != nil && !errors.Is(err, cluster.ErrNoCluster) {
+				fmt.Fprintf(t.Stderr, "warning: not all versions in the cluster are known: %s\n", plaintext.Escape(err.Error()))
+			}
+			return nil
 		}
 	})
 }
 
-func (t *tool) versionText() string {
-	return fmt.Sprintf("podlease %s (%s, %s/%s)\n", t.currentVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+func (t *tool) printClusterVersions(ctx context.Context, config cluster.Config) error {
+	k, err := cluster.Connect(config)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
+	defer cancel()
+	running, err := installation.Versions(ctx, k)
+	if err == nil && len(running) == 0 {
+		fmt.Fprintln(t.Stdout, "cluster: no controller and no sidecar with a version")
+	}
+	for _, r := range running {
+		fmt.Fprintln(t.Stdout, "cluster:", plaintext.Escape(r.String()))
+	}
+	return err
 }
 
-// currentVersion returns the version that the linker has set, or else the one that the Go command
-// has recorded.
-func (t *tool) currentVersion() string {
-	if t.version != "" {
-		return t.version
-	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" {
-		return "(devel)"
-	}
-	return info.Main.Version
-}
+func (t *tool) versionText() string { return build.Describe("podlease", t.version) + "\n" }
+
+func (t *tool) currentVersion() string { return build.Version(t.version) }

@@ -3,10 +3,8 @@ package installation
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
-	"strings"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -98,49 +96,4 @@ func (e *examination) standbys(context.Context) (fit string, err error) {
 		e.report(standbysShareMachine, survey.Fit, shared.Advice(), "%s", shared.Found())
 	}
 	return "", nil
-}
-
-// versions compares the versions of the controller, the sidecars and this program.
-func (e *examination) versions(context.Context) (fit string, err error) {
-	counts := map[string]int{} // the keys are texts such as "the controller 1.2.3"
-	versions := map[string]bool{}
-	add := func(of, version string) {
-		version = strings.TrimPrefix(version, "v")
-		if version == "" || strings.HasPrefix(version, "(") { // a build without a version
-			return
-		}
-		counts[of+" "+version]++
-		versions[version] = true
-	}
-	for _, p := range e.controllers() {
-		for _, c := range p.Spec.Containers {
-			if c.Name == controller {
-				add("controller", tagOf(c.Image))
-			}
-		}
-	}
-	for _, c := range e.candidates {
-		status, _ := podview.ReadStatus(c.Annotations)
-		add("sidecar", status.Version)
-	}
-	add("this program", e.version)
-	var found []string
-	for _, of := range slices.Sorted(maps.Keys(counts)) {
-		found = append(found, fmt.Sprintf("%s (%d)", of, counts[of]))
-	}
-	if len(versions) > 1 {
-		e.report(versionsDiffer, survey.Warning,
-			"restart the workloads with older sidecars (kubectl rollout restart), and use the controller's version of podlease",
-			"the versions differ: %s", strings.Join(found, ", "))
-	}
-	return strings.Join(found, ", "), nil
-}
-
-// tagOf returns the tag of an image, or an empty string.
-func tagOf(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	if colon := strings.LastIndex(image, ":"); colon > strings.LastIndex(image, "/") {
-		return image[colon+1:]
-	}
-	return ""
 }

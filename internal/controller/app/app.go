@@ -33,6 +33,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
+	"github.com/podlease/podlease/internal/base/build"
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/controller/audits"
 	"github.com/podlease/podlease/internal/controller/config"
@@ -81,6 +82,11 @@ func Run(ctx context.Context, opt *config.Options, version string, out *logging.
 		Name: "podlease_log_lines_dropped_total",
 		Help: "Log lines that were dropped, because standard error was blocked or closed.",
 	}, func() float64 { return float64(out.Dropped()) }))
+	metrics.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name:        "podlease_controller_build_info",
+		Help:        "Version and revision of the program; always 1.",
+		ConstLabels: prometheus.Labels{"version": version, "revision": build.Commit()},
+	}, func() float64 { return 1 }))
 	log.SetLogger(logger)
 	klog.SetLogger(logger)
 	redislog.Disable() // go-redis also returns its errors

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/podlease/podlease/internal/base/build"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
@@ -85,7 +86,7 @@ func runCommand(ctx context.Context, c command, about string, args []string, p p
 }
 
 func printVersion(p program) error {
-	_, err := fmt.Fprintln(p.Stdout, "podlease", p.version)
+	_, err := fmt.Fprintln(p.Stdout, build.Describe("podlease", p.version))
 	return err
 }
 

@@ -8,9 +8,9 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 
+	"github.com/podlease/podlease/internal/base/build"
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
@@ -39,7 +39,7 @@ func Main(version string, stdout io.Writer) int {
 		_, err = io.WriteString(stdout, usage)
 		flags.WriteHelp(stdout)
 	case errors.Is(err, settings.ErrVersion):
-		_, err = fmt.Fprintf(stdout, "%s %s (%s, %s/%s)\n", program, version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+		_, err = fmt.Fprintln(stdout, build.Describe(program, version))
 	case err == nil:
 		log := o.logging.Logger(stderr)
 		stderr.ReportTo(log)

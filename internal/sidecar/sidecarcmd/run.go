@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/build"
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
@@ -22,12 +24,12 @@ const program = config.Program
 
 // Run runs one command line and returns the exit code. version is empty unless this is a release.
 func Run(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
-	build := buildInfo(version)
+	info := statusapi.Build{Version: build.Version(version), Revision: build.Commit(), GoVersion: runtime.Version()}
 	log := logging.NewWriter(stderr)
 	defer log.Flush()
-	err := dispatch(ctx, build, args, env, stdout, log)
+	err := dispatch(ctx, info, args, env, stdout, log)
 	if errors.Is(err, settings.ErrVersion) {
-		err = writeVersion(stdout, build)
+		_, err = fmt.Fprintln(stdout, build.Describe(program, version))
 	}
 	code := exit.Report(err, program, log)
 	isHook := len(args) > 0 && (isSubcommand(args[0]) || args[0] == awaitCommand)
@@ -52,7 +54,7 @@ func keepErrorReadable(ctx context.Context, stderr io.Writer) {
 }
 
 func dispatch(
-	ctx context.Context, build statusapi.Build, args, env []string, stdout io.Writer, stderr *logging.Writer,
+	ctx context.Context, info statusapi.Build, args, env []string, stdout io.Writer, stderr *logging.Writer,
 ) error {
 	if len(args) > 0 && isSubcommand(args[0]) {
 		return askSidecar(ctx, args[0], args[1:], env, stdout)
@@ -73,7 +75,7 @@ func dispatch(
 		return err
 	}
 	tuneMemory()
-	return service.Run(ctx, opt, build, stderr)
+	return service.Run(ctx, opt, info, stderr)
 }
 
 // oneLine replaces line breaks, because a message may contain a value with line breaks.

@@ -26,14 +26,17 @@ const redisNodes = "redis-0:6379,redis-1:6379,redis-2:6379"
 // sidecar is a fake sidecar.
 type sidecar struct {
 	sidecarclient.Document
-	nodes []map[string]any // of /readyz
-	asked *bool            // nil in an older sidecar
+	nodes   []map[string]any // of /readyz
+	metrics string
+	asked   *bool // nil in an older sidecar
 }
 
 func (s *sidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.RequestURI() { // a real sidecar refuses parameters that it does not know
 	case "/v1/leadership":
 		_ = json.NewEncoder(w).Encode(s.Document)
+	case "/metrics":
+		_, _ = fmt.Fprint(w, s.metrics)
 	case "/readyz":
 		w.WriteHeader(http.StatusServiceUnavailable) // it has a body too
 		_ = json.NewEncoder(w).Encode(map[string]any{"ok": false, "nodes": s.nodes, "asked": s.asked})
