@@ -9,7 +9,7 @@ import (
 
 // pauses finds active Pods of paused locks. An older podlease resume, or kubectl annotate, resumes
 // only the present Pods. The lock then works until the next rollout.
-func (e *examination) pauses(context.Context) (fit string, err error) {
+func (e *examination) pauses(context.Context) (success string, err error) {
 	for i, c := range e.candidates {
 		resumed := c.Annotations[annotations.LockPaused] != "" && c.Annotations[annotations.Paused] != annotations.True
 		if resumed && c.IsActive(e.answers[i]) {

@@ -17,7 +17,7 @@ import (
 )
 
 // endpoints names the cause for each Service of an injected workload that has no ready endpoint.
-func (e *examination) endpoints(ctx context.Context) (fit string, err error) {
+func (e *examination) endpoints(ctx context.Context) (success string, err error) {
 	found := 0
 	for _, s := range e.services {
 		b, ours := e.backendsOf(s)

@@ -24,7 +24,7 @@ import (
 // startTime is how long a new Pod may need until its sidecar runs.
 const startTime = time.Minute
 
-func (e *examination) sidecars(context.Context) (fit string, err error) {
+func (e *examination) sidecars(context.Context) (success string, err error) {
 	var stopped, silent, stranded []string // Pods
 	var stopReason, failure string         // an example for the first two lists
 	ports := map[string]bool{}             // of the silent ones
@@ -77,7 +77,7 @@ func onMachine(c cluster.Candidate) string {
 
 // secrets checks that the Secrets of waiting Pods exist. It skips running Pods, because the kubelet
 // has already mounted their Secrets.
-func (e *examination) secrets(ctx context.Context) (fit string, err error) {
+func (e *examination) secrets(ctx context.Context) (success string, err error) {
 	waiting := map[string][]string{} // Pods by namespace/name of the Secret
 	for _, c := range e.candidates {
 		for _, v := range c.Spec.Volumes {
@@ -105,7 +105,7 @@ func (e *examination) secrets(ctx context.Context) (fit string, err error) {
 	return "", errors.Join(failures...)
 }
 
-func (e *examination) redisNodes(ctx context.Context) (fit string, err error) {
+func (e *examination) redisNodes(ctx context.Context) (success string, err error) {
 	nodes := cluster.NodesOf(e.answers)
 	for _, n := range nodes {
 		if n.Reached == n.Asked {
@@ -166,7 +166,7 @@ func (p *redisPod) siblings(nodes []cluster.NodeView) (n int) {
 }
 
 // roles compares the role labels with the sidecars, and looks for locks without an active Pod.
-func (e *examination) roles(context.Context) (fit string, err error) {
+func (e *examination) roles(context.Context) (success string, err error) {
 	for i, c := range e.candidates {
 		a := e.answers[i]
 		if a.Err == nil && (c.Label() == annotations.RoleActive) != a.Active {
@@ -211,7 +211,7 @@ func (e *examination) holder(l cluster.Lock) {
 }
 
 // injection looks for Pods that ask for the sidecar, and run without it.
-func (e *examination) injection(ctx context.Context) (fit string, err error) {
+func (e *examination) injection(ctx context.Context) (success string, err error) {
 	var without []string
 	for _, c := range e.candidates {
 		if c.Sidecar == nil {

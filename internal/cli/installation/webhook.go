@@ -40,7 +40,7 @@ const (
 )
 
 // webhook checks that the API server can call the webhook.
-func (e *examination) webhook(ctx context.Context) (fit string, err error) {
+func (e *examination) webhook(ctx context.Context) (success string, err error) {
 	hook, err := e.configuration(ctx)
 	if apierrors.IsNotFound(err) {
 		verdict := survey.Unfit
@@ -158,7 +158,7 @@ func trialPod(namespace, quorum string) *corev1.Pod {
 
 // certificate checks when the authority and the certificate of the webhook expire. The controller
 // reports the second one in its metrics, so the user needs no right to read its Secret.
-func (e *examination) certificate(ctx context.Context) (fit string, err error) {
+func (e *examination) certificate(ctx context.Context) (success string, err error) {
 	hook, err := e.configuration(ctx)
 	if apierrors.IsNotFound(err) {
 		return "", nil

@@ -9,7 +9,7 @@ import (
 )
 
 // rollouts looks for workloads whose new revision has not passed its trial.
-func (e *examination) rollouts(context.Context) (fit string, err error) {
+func (e *examination) rollouts(context.Context) (success string, err error) {
 	failed, interrupted := map[string][]string{}, map[string][]string{} // Pods by workload
 	for _, c := range e.candidates {
 		if c.CommandFailed() {
@@ -33,7 +33,7 @@ func (e *examination) rollouts(context.Context) (fit string, err error) {
 
 // unobeyed looks for locks that have no effect. They do not change the exit code, because an app may
 // ask only once a day, or read its role from the Pod's label.
-func (e *examination) unobeyed(ctx context.Context) (fit string, err error) {
+func (e *examination) unobeyed(ctx context.Context) (success string, err error) {
 	for _, f := range e.Unobeyed(ctx, e.candidates, e.answers) {
 		e.report(leaseNotObeyed, survey.Fit, f.Remedy, "%s", f.Problem)
 	}

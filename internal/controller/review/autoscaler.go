@@ -10,15 +10,15 @@ import (
 
 func (w Workload) autoscalers(c Cluster) (out []podplan.Finding) {
 	for _, a := range within(w.Namespace, c.Autoscalers) {
-		out = append(out, w.Autoscaled(a)...)
+		out = append(out, w.autoscaled(a)...)
 	}
 	return out
 }
 
-// Autoscaled checks an autoscaler, if it is the workload's. The utilization of a whole Pod includes
+// autoscaled checks an autoscaler, if it is the workload's. The utilization of a whole Pod includes
 // the requests of the idle sidecar, so a saturated app can stay below the target.
-func (w Workload) Autoscaled(a *autoscalingv2.HorizontalPodAutoscaler) []podplan.Finding {
-	if ref := a.Spec.ScaleTargetRef; !w.WantsSidecar() || ref.Kind != w.Kind || ref.Name != w.Name {
+func (w Workload) autoscaled(a *autoscalingv2.HorizontalPodAutoscaler) []podplan.Finding {
+	if ref := a.Spec.ScaleTargetRef; ref.Kind != w.Kind || ref.Name != w.Name {
 		return nil
 	}
 	if w.Standbys() > 0 {

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -117,6 +118,9 @@ func (c Cluster) selects(s *corev1.Service, pod *corev1.Pod) bool {
 
 // mayReachApp reports false for a port of the sidecar or of another container, such as for metrics.
 func (w Workload) mayReachApp(port corev1.ServicePort) bool {
+	if port.TargetPort == (intstr.IntOrString{}) { // a manifest may omit it
+		port.TargetPort = intstr.FromInt32(port.Port)
+	}
 	target := port.TargetPort.String()
 	if target == podview.PortName || target == podsettings.ValueIn(w.Template.Annotations, annotations.HTTPPort) {
 		return false

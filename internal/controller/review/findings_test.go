@@ -127,3 +127,12 @@ func TestWorkloadThatAProgramHasNamed(t *testing.T) {
 	d.OwnerReferences = ownedBy("serving.knative.dev/v1", "Revision", "orders-00001")
 	expectFinding(t, d, recent, "Deployment orders", "set podlease.io/lock")
 }
+
+func TestServicePortWithoutATargetPortLeadsToItsOwnNumber(t *testing.T) {
+	d, c := deployment(2, nil, "on-loss", "exec", "app-container", "app"), serviceTo("0")
+	d.Spec.Template.Labels = c.Services[0].Spec.Selector
+	expectFinding(t, d, c, "its selector needs podlease.io/role")
+	d.Spec.Template.Spec.Containers = append(d.Spec.Template.Spec.Containers,
+		corev1.Container{Name: "exporter", Ports: []corev1.ContainerPort{{ContainerPort: 8080}}})
+	expectFinding(t, d, c)
+}

@@ -53,11 +53,12 @@ func TestAnAutoscalerMustNotCountTheSidecar(t *testing.T) {
 		"another workload": {"cart", 3, ofPod, 0},
 		"a fixed number":   {"orders", 1, ofPod, 0},
 	} {
-		got := w.Autoscaled(&autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: named,
+		autoscaler := &autoscalingv2.HorizontalPodAutoscaler{ObjectMeta: named,
 			Spec: autoscalingv2.HorizontalPodAutoscalerSpec{
 				ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{Kind: "Deployment", Name: c.target},
 				MaxReplicas:    c.most, Metrics: []autoscalingv2.MetricSpec{c.metric},
-			}})
+			}}
+		got := w.Findings(review.Cluster{Autoscalers: []*autoscalingv2.HorizontalPodAutoscaler{autoscaler}})
 		if len(got) != c.findings {
 			t.Errorf("%s: %v, want %d findings", name, got, c.findings)
 		}
