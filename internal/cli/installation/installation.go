@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -140,9 +141,4 @@ func (e *examination) report(p problem, verdict survey.Verdict, advice, format s
 const maxNamed = 3
 
 // some names a few objects, and counts the others.
-func some(names []string) string {
-	if len(names) <= maxNamed {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
-}
+func some(names []string) string { return plaintext.Some(names, maxNamed) }

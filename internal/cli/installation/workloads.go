@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/survey"
 )
 
@@ -36,6 +37,15 @@ func (e *examination) rollouts(context.Context) (success string, err error) {
 func (e *examination) unobeyed(ctx context.Context) (success string, err error) {
 	for _, f := range e.Unobeyed(ctx, e.candidates, e.answers) {
 		e.report(leaseNotObeyed, survey.Fit, f.Remedy, "%s", f.Problem)
+	}
+	return "", nil
+}
+
+// standbys does not change the exit code, because a cluster may have one machine, and a Pod affinity
+// may be on purpose.
+func (e *examination) standbys(context.Context) (success string, err error) {
+	for _, shared := range cluster.SharedMachines(e.candidates) {
+		e.report(standbysShareMachine, survey.Fit, shared.Advice(), "%s", shared.Found())
 	}
 	return "", nil
 }

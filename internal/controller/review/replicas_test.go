@@ -244,11 +244,11 @@ var standbyStories = map[string]func(*life){
 	},
 	"an autoscaler is named, even one with a fixed count": func(l *life) {
 		l.runs(oneStandby, 2)
-		l.expect(l.workload().Autoscaled(&autoscalingv2.HorizontalPodAutoscaler{
+		l.expect(l.workload().Findings(review.Cluster{Autoscalers: []*autoscalingv2.HorizontalPodAutoscaler{{
 			ObjectMeta: named, Spec: autoscalingv2.HorizontalPodAutoscalerSpec{
 				ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{Kind: l.kind, Name: "orders"}, MaxReplicas: 1,
 			},
-		}), "that the autoscaler orders scales")
+		}}}), "that the autoscaler orders scales")
 	},
 	"doctor finds a missing standby": func(l *life) {
 		l.runs(oneStandby, 2)

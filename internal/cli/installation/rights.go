@@ -32,7 +32,7 @@ var (
 
 // rights asks the API server what the ServiceAccounts of the sidecars may do. It therefore also
 // finds rights from other RoleBindings.
-func (e *examination) rights(ctx context.Context) (fit string, err error) {
+func (e *examination) rights(ctx context.Context) (success string, err error) {
 	type grant struct {
 		role               role
 		namespace, account string
@@ -87,13 +87,4 @@ func (e *examination) mayDo(
 	}
 	err := e.Request(http.MethodPost, cluster.LocalSubjectAccessReviews, namespace).Body(review).Do(ctx).Into(review)
 	return review.Status.Allowed, err
-}
-
-// standbys does not change the exit code, because a cluster may have one machine, and a Pod affinity
-// may be on purpose.
-func (e *examination) standbys(context.Context) (fit string, err error) {
-	for _, shared := range cluster.SharedMachines(e.candidates) {
-		e.report(standbysShareMachine, survey.Fit, shared.Advice(), "%s", shared.Found())
-	}
-	return "", nil
 }
