@@ -85,6 +85,7 @@ func (c *command) signalRest(sig syscall.Signal) {
 	case sig == syscall.SIGKILL:
 		c.endChild()
 	default:
+		c.judgeRest()
 		c.after(c.stopTakes, c.endChild)
 	}
 }

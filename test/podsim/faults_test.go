@@ -18,11 +18,19 @@ type fault struct {
 	do     func(p *pod)
 }
 
-func ordering(name string, weight int, e candidate.Event) fault {
-	return fault{name, weight, func(p *pod) {
-		c := p.sidecar
-		c.in(p.latency(), func() { c.order(e) })
-	}}
+// ordering returns a fault that sends a request to the control handler.
+func ordering(name string, weight int, path string) fault {
+	return fault{name, weight, func(p *pod) { p.orderLate(func(c *sidecar) { c.control(path, false) }) }}
+}
+
+// orderLate passes an order to the sidecar, unless the faults end before it arrives.
+func (p *pod) orderLate(order func(*sidecar)) {
+	c := p.sidecar
+	c.in(p.latency(), func() {
+		if !p.calm {
+			order(c)
+		}
+	})
 }
 
 func lasting(name string, weight int, count func(*pod) *int) fault {
@@ -43,21 +51,26 @@ func lasting(name string, weight int, count func(*pod) *int) fault {
 }
 
 func faults() []fault {
-	stepDown := ordering("step down", 8, candidate.Event{Kind: candidate.StepDown, Rest: 2 * s})
+	stepDown := ordering("step down", 8, "/v1/step-down?for=2s")
 	late := lasting("messages are late", 5, func(p *pod) *int { return &p.slow })
 	return []fault{
 		stepDown, late,
-		ordering("abdicate", 3, candidate.Event{Kind: candidate.Abdicate, Rest: s}),
-		ordering("pause", 2, candidate.Event{Kind: candidate.Pause}),
-		ordering("drain", 3, candidate.Event{Kind: candidate.Drain}),
-		ordering("retire", 2, candidate.Event{Kind: candidate.Retire}),
-		ordering("resume", 8, candidate.Event{Kind: candidate.Resume}),
+		{"abdicate", 3, func(p *pod) {
+			p.orderLate(func(c *sidecar) { _ = c.order(candidate.Event{Kind: candidate.Abdicate, Rest: s}) })
+		}},
+		ordering("pause", 2, "/v1/pause"),
+		ordering("drain", 3, "/v1/drain"),
+		ordering("retire", 2, "/v1/retire"),
+		ordering("resume", 8, "/v1/resume"),
 		lasting("cut off from the nodes", 4, func(p *pod) *int { return &p.cutOff }),
 		lasting("connections are refused", 4, func(p *pod) *int { return &p.refuses }),
 		{"the lease ends early", 5, func(p *pod) { p.disturbed(); p.sidecar.deliver(p.sidecar.loseEarly) }},
 		{"connections are closed", 5, (*pod).closeConnections},
 		{"a process freezes", 12, func(p *pod) { p.anyProcess().freeze(p.duration()) }},
 		{"a process is killed", 5, func(p *pod) { p.anyProcess().kill() }},
+		{"the sidecar crashes", 2, (*pod).crashSidecar},
+		{"a hiccup", 6, func(p *pod) { p.setHiccup(pick(p.world, "", permitPath)) }},
+		{"a hiccup at a step-down", 8, func(p *pod) { stepDown.do(p); p.setHiccup(permitPath) }},
 		{"a trap", 10, (*pod).setTrap},
 		{"a trap in the next holder", 5, func(p *pod) { pick(p.world, p.pods...).setTrap(); stepDown.do(p) }},
 		{"the role moves to and fro", 8, func(p *pod) {
@@ -109,11 +122,16 @@ func (p *pod) anyProcess() *process {
 
 func (p *pod) closeConnections() {
 	p.disturbed()
-	if p.guard != nil {
-		p.guard.disconnect()
-	}
+	p.sidecar.closeAll()
 	if p.forwarder != nil {
 		p.forwarder.link.close()
+	}
+}
+
+func (p *pod) crashSidecar() {
+	if c := p.sidecar; c.runs() {
+		c.exitCode = crashed
+		c.kill()
 	}
 }
 
@@ -203,7 +221,7 @@ func (w *world) runFaults() {
 			w.inject(p)
 			w.runUntil(w.now + w.upTo(pick(w, 10*ms, s, w.times.TTL/2)))
 		}
-		if w.chance(70) { // or pauses and back-offs would leave most faults without a holder
+		if w.theme != hiccups && w.chance(70) { // or pauses and back-offs would leave most faults without a holder
 			w.resumeAll()
 		}
 		w.runUntil(w.now + w.upTo(w.times.TTL))
@@ -233,7 +251,7 @@ func (w *world) endFaults() {
 		p.pausedForGood = len(p.commands) > 0 && p.commands[len(p.commands)-1].pausedTill > w.now
 	}
 	for _, p := range w.everyPod {
-		p.trap = nil
+		p.trap, p.hiccup = nil, nil
 		for _, c := range p.commands {
 			c.pausedTill = 0
 		}
@@ -247,7 +265,23 @@ func (w *world) endFaults() {
 func (w *world) resumeAll() {
 	for _, p := range w.pods {
 		if c := p.sidecar; p.deletedAt == 0 {
-			c.in(0, func() { c.order(candidate.Event{Kind: candidate.Resume}) })
+			c.in(0, func() { c.control("/v1/resume", false) })
 		}
 	}
+}
+
+// resumeOnce takes back a pause, a drain or a retirement, as soon as the sidecar can answer. It ends no
+// other rest.
+func (p *pod) resumeOnce() {
+	c := p.sidecar
+	if !c.runs() || c.machine.Phase() == candidate.Closed {
+		p.after(200*ms, p.resumeOnce)
+		return
+	}
+	c.deliver(func() {
+		state := c.leadership().State
+		if p.deletedAt == 0 && (state == candidate.StatePaused || c.machine.Ending().Deleted() || p.kept.Paused) {
+			c.control("/v1/resume", false)
+		}
+	})
 }

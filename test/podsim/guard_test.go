@@ -1,33 +1,27 @@
 package podsim_test
 
 import (
-	"errors"
+	"context"
 	"fmt"
+	"net/http"
 	"syscall"
 	"time"
 
+	"github.com/go-logr/logr"
+
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
-	"github.com/podlease/podlease/internal/lease/permits"
 )
 
-const requestTimeout = 500 * ms
-
-var errNoReply = errors.New("no reply")
-
-// guardProcess drives a guard.Machine as guard.Run, guard.Sidecar and the keeper's tree do.
+// guardProcess drives a guard.Machine as guard.Run and the keeper's tree do.
 type guardProcess struct {
 	*process
 
-	machine     *guard.Machine
-	id          string
-	connectedTo *sidecar
-	start       guard.Start
-	asking      bool // a request is under way
-	askAgain    bool
-	asks        int
-	askedAt     time.Duration // when it has got SIGTERM
-	wakes       time.Duration
+	machine *guard.Machine
+	client  *guard.Sidecar
+	start   guard.Start
+	askedAt time.Duration // when it has got SIGTERM
+	wakes   time.Duration
 
 	keeper     *keeper // nil after Gone
 	standing   stopping.Order
@@ -36,22 +30,20 @@ type guardProcess struct {
 }
 
 func (p *pod) startGuard() {
-	p.programs++
-	g := &guardProcess{id: fmt.Sprint("exec-", p.programs)}
+	g := &guardProcess{}
 	g.process, p.guard = p.newProcess("guard", g.ended), g
-	g.machine = guard.NewMachine(p.now, guard.Settings{Wait: -1, Init: p.contained})
-	g.in(0, g.connect)
-	g.in(ms, g.ask)
-	g.every(200*ms, g.connect)
+	g.machine = guard.NewMachine(p.now, guard.Settings{Wait: -1, Init: p.contained, InPod: true})
+	g.client = guard.NewSidecar("http://"+statusAddress, "http://"+controlAddress, p.clock, logr.Discard())
+	g.client.HTTP = &http.Client{Transport: g.process}
+	if p.contained {
+		context.AfterFunc(g.alive, g.client.LeadContainer())
+	}
+	g.in(0, func() { g.spawn(func() { _ = g.client.Follow(g.alive, g.replied) }) })
 	g.every(s, g.checkKeeper)
 }
 
 // ended does what the kernel does when podlease exec has exited.
 func (g *guardProcess) ended() {
-	if c := g.connectedTo; c != nil && g.contained {
-		c.in(0, func() { c.commands.ConfirmAll(c.now, g.id) })
-	}
-	g.disconnect()
 	k := g.pod.keeper
 	switch {
 	case k == nil || k.guard != g:
@@ -64,94 +56,12 @@ func (g *guardProcess) ended() {
 	g.containerEnded()
 }
 
-func (g *guardProcess) connect() {
-	c := g.sidecar
-	if g.connectedTo == c || !c.lives() || g.refuses > 0 {
-		return
+func (g *guardProcess) replied(a guard.Reply) {
+	g.awaitTurn("reply")
+	if a.Start != 0 && g.keeper == nil {
+		g.act("read the first permit", func() {})
 	}
-	g.connectedTo = c
-	c.deliver(func() {
-		c.commands.Connect(g.id)
-		c.commands.Beat(c.now, g.id)
-	})
-}
-
-func (g *guardProcess) disconnect() {
-	if c := g.connectedTo; c != nil {
-		g.connectedTo = nil
-		c.deliver(func() { c.commands.Disconnect(g.id) })
-	}
-}
-
-// request sends a request to the sidecar. The sidecar may handle it although the sender gets an
-// error. Requests may overtake each other.
-func (p *process) request(limit time.Duration, handle func(*sidecar) guard.Reply, done func(guard.Reply)) {
-	answered := false
-	answer := func(a guard.Reply) {
-		if !answered {
-			answered = true
-			done(a)
-		}
-	}
-	failed := func() { answer(guard.Reply{Err: errNoReply}) }
-	c := p.sidecar
-	if !c.lives() || p.refuses > 0 && p.chance(70) {
-		p.in(0, failed)
-		return
-	}
-	p.in(limit, failed)
-	c.in(p.latency(), func() {
-		a := handle(c)
-		if p.refuses == 0 {
-			p.in(p.latency(), func() { answer(a) })
-		}
-	})
-}
-
-func (g *guardProcess) askSoon() {
-	if g.askAgain = true; !g.asking {
-		g.ask()
-	}
-}
-
-func (g *guardProcess) ask() {
-	g.asks++
-	g.asking, g.askAgain = true, false
-	sent, start, number := g.now, g.start.Number, g.asks
-	g.request(requestTimeout, func(c *sidecar) guard.Reply {
-		c.commands.Beat(c.now, g.id)
-		if start != 0 && !c.commands.Grant(c.now, permits.Start{Program: g.id, Number: start}) {
-			return guard.Reply{Err: errNoReply}
-		}
-		a := c.reply()
-		if start != 0 && a.Active && c.permits != nil && !c.permits.PortsFree(a.Term) {
-			return guard.Reply{Err: errNoReply}
-		}
-		return a
-	}, func(a guard.Reply) {
-		a.Sent, a.Start = sent, start
-		if start != 0 && g.keeper == nil {
-			g.act("read the first permit", func() {})
-		}
-		g.then(func() { g.replied(number, a) })
-	})
-}
-
-func (g *guardProcess) replied(number int, a guard.Reply) {
-	g.step(guard.Event{Kind: guard.Replied, Reply: a})
-	if g.asking = false; g.askAgain {
-		g.then(func() {
-			if !g.asking {
-				g.ask()
-			}
-		})
-		return
-	}
-	g.in(a.Interval(), func() {
-		if g.asks == number {
-			g.ask()
-		}
-	})
+	g.then(func() { g.step(guard.Event{Kind: guard.Replied, Reply: a}) })
 }
 
 func (g *guardProcess) signal(sig syscall.Signal) {
@@ -176,7 +86,7 @@ func (g *guardProcess) step(e guard.Event) {
 func (g *guardProcess) do(e guard.Effect) {
 	switch e.Kind {
 	case guard.Begin:
-		g.act("ask for a permit", func() { g.start = e.Start; g.askSoon() })
+		g.act("ask for a permit", func() { g.start = e.Start; g.client.Begin(e.Start); g.settle() })
 	case guard.Launch:
 		g.act("start the keeper", func() {
 			g.standing, g.status, g.unanswered = e.Order, status{}, 0
@@ -187,9 +97,14 @@ func (g *guardProcess) do(e guard.Effect) {
 	case guard.Kill:
 		g.then(g.killCommand)
 	case guard.Hold:
-		g.act("hold new connections", func() { g.hold(e) })
+		g.act("hold new connections", func() {
+			g.call(e, guard.Idle, func(ctx context.Context) error { return g.client.Stopping(ctx, e.Start.Term) })
+		})
 	case guard.End:
-		g.act("report the end", func() { g.reportEnd(e) })
+		g.act("report the end", func() {
+			g.start = guard.Start{}
+			g.call(e, guard.Done, func(ctx context.Context) error { return g.client.Ended(ctx, e.Outcome) })
+		})
 	case guard.Exit:
 		g.act("exit", g.end)
 	case guard.Record: // no scene has scheduled work
@@ -208,31 +123,16 @@ func (g *guardProcess) order(o stopping.Order) {
 	g.act("order", send)
 }
 
-func (g *guardProcess) hold(e guard.Effect) {
-	g.request(e.Limit, func(c *sidecar) guard.Reply {
-		c.permits.Hold(c.now, e.Start.Term)
-		c.updateForwarder()
-		var await func()
-		limit := c.now + c.times.StopBudget
-		await = func() {
-			if c.permits.Idle(c.now) {
-				g.in(g.latency(), func() { g.step(guard.Event{Kind: guard.Idle}) })
-			} else if c.now < limit {
-				c.in(50*ms, await)
-			}
+// call asks the sidecar in the background, and passes the answer to the machine.
+func (g *guardProcess) call(e guard.Effect, answer guard.EventKind, ask func(context.Context) error) {
+	name := fmt.Sprint("call ", g.nextNumber())
+	g.spawn(func() {
+		ctx, cancel := context.WithTimeout(g.alive, e.Limit)
+		defer cancel()
+		if err := ask(ctx); err == nil || answer == guard.Done {
+			g.post(name, func() { g.step(guard.Event{Kind: answer, Err: err}) })
 		}
-		c.in(5*ms, await)
-		return guard.Reply{}
-	}, func(guard.Reply) {})
-}
-
-func (g *guardProcess) reportEnd(e guard.Effect) {
-	start := permits.Start{Program: g.id, Number: g.start.Number}
-	g.start = guard.Start{}
-	g.request(e.Limit, func(c *sidecar) guard.Reply {
-		c.commandEnded(start, e.Outcome)
-		return guard.Reply{}
-	}, func(a guard.Reply) { g.step(guard.Event{Kind: guard.Done, Err: a.Err}) })
+	})
 }
 
 func (g *guardProcess) killCommand() {

@@ -66,9 +66,9 @@ func (p *pod) acts() (acts, excused bool) {
 	}
 	if p.app != nil && p.app.works { // Kubernetes restarts it only after an exit, and not in a deleted Pod
 		if !p.sidecar.runs() && (p.sidecar.lives() || p.deletedAt != 0) {
-			p.app.unguarded = true
+			p.app.unguardedTill = p.now + p.times.StopBudget
 		}
-		return true, p.app.unguarded
+		return true, p.now < p.app.unguardedTill
 	}
 	return acts, excused
 }
@@ -104,8 +104,18 @@ func (c *command) judgeKill() {
 	}
 }
 
-// judgeStopSignal checks that podlease adds no second stop signal.
+// judgeRest checks that the child of a command that finishes is left alone until shortly before SIGKILL.
+func (c *command) judgeRest() {
+	if c.main && c.plannedAt > c.began && c.undisturbed(c.began) && c.now < c.plannedAt+c.grace-c.times.StopBudget {
+		c.fail("the child of %s gets SIGTERM within its grace period", c.name)
+	}
+}
+
+// judgeStopSignal checks that podlease stops no command without a cause, and adds no second stop signal.
 func (c *command) judgeStopSignal() {
+	if c.undisturbed(c.began) && c.sigterms == 0 && c.lease != nil && !c.lease.ended {
+		c.fail("the command of %s is stopped although its term lasts", c.name)
+	}
 	if c.stopSignal > max(c.sigterms, 1) {
 		c.fail("the command of %s gets its stop signal twice", c.name)
 	}
@@ -116,7 +126,8 @@ func (p *pod) judgeDelays() {
 	if !p.mode.hasExec() {
 		return
 	}
-	if acts, _ := p.acts(); acts || !p.undisturbed(p.idleSince-permits.Patience(p.times.TTL)) {
+	patience := permits.Patience(p.times.TTL)
+	if acts, _ := p.acts(); acts || !p.undisturbed(p.idleSince-patience) || p.now < p.unconfirmedAt+patience {
 		p.idleSince = p.now
 	}
 	if p.sidecar.machine.Phase() != candidate.Stopping {
@@ -134,6 +145,10 @@ func (p *pod) judgeDelays() {
 	if g := p.guard; g.runs() && g.askedAt != 0 && p.now > max(p.idleSince, g.askedAt)+s {
 		p.fail("podlease exec of %s does not exit after SIGTERM", p.name)
 	}
+	announced := p.imageSignalAt != 0 && p.undisturbed(p.deletedAt) && p.sidecar.resumedAt < p.deletedAt
+	if announced && p.guard.runs() && p.now > max(p.idleSince, p.imageSignalAt)+2*s {
+		p.fail("podlease exec of %s does not exit after the image's stop signal", p.name)
+	}
 }
 
 // works reports whether the Pod's app does its work, and clients reach it.
@@ -146,23 +161,32 @@ func (p *pod) works() bool {
 
 // recovery is how long after the last fault a Pod must work, whatever has happened before. Late
 // messages arrive, a silent actor counts as gone, a command uses its grace period, the app gets its
-// stop budget, and the kubelet replaces a container.
+// stop budget, the kubelet replaces a container, and a candidate rests. That rest takes 2 s, and
+// doubles with each further failed start.
 func (w *world) recovery() time.Duration {
-	return w.times.TTL + permits.Patience(w.times.TTL) + w.grace + 2*w.times.StopBudget + 2*maxRestart + 2*s
+	rest := 2 * s
+	for _, p := range w.pods {
+		rest = max(rest, s<<min(p.sidecar.failures, 9))
+	}
+	return w.times.TTL + permits.Patience(w.times.TTL) + w.grace + 2*w.times.StopBudget + 2*maxRestart + 2*s + rest
 }
 
-// judgeProgress checks that a Pod works within that time, and keeps working.
+// judgeProgress checks that a Pod works within that time, and keeps working. Its only help is one
+// resume for each Pod that an order has stopped.
 func (w *world) judgeProgress() {
 	const steady = 5 * s
 	var since time.Duration
-	for limit := w.now + w.recovery(); w.failure == "" && (since == 0 || w.now < since+steady); {
-		w.resumeAll()
+	for _, p := range w.pods {
+		p.resumeOnce()
+	}
+	for calmAt, limit := w.now, w.recovery(); w.failure == "" && (since == 0 || w.now < since+steady); {
+		limit = max(limit, w.recovery())
 		w.runUntil(w.now + 500*ms)
 		switch {
 		case slices.ContainsFunc(w.pods, (*pod).works):
 			since = cmp.Or(since, w.now)
-		case w.now > limit:
-			w.fail("no Pod works %v after the last fault", w.recovery())
+		case w.now > calmAt+limit:
+			w.fail("no Pod works %v after the last fault", limit)
 		default:
 			since = 0
 		}

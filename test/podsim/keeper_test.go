@@ -1,12 +1,12 @@
 package podsim_test
 
 import (
+	"net/http"
 	"syscall"
 	"time"
 
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
-	"github.com/podlease/podlease/internal/lease/permits"
 )
 
 const keeperName = "keeper"
@@ -21,23 +21,24 @@ type status struct {
 type keeper struct {
 	*process
 
-	guard   *guardProcess
-	machine *stopping.Machine
-	start   permits.Start
-	orders  []stopping.Order // unread
-	status  status
-	command *command // nil before its start
+	guard    *guardProcess
+	machine  *stopping.Machine
+	reporter guard.Reporter
+	orders   []stopping.Order // unread
+	status   status
+	command  *command // nil before its start
 
 	guardedAt time.Duration // since then, it or its guard has been able to stop the command
 }
 
 func (g *guardProcess) startKeeper(first stopping.Order) *keeper {
 	k := &keeper{
-		guard: g, start: permits.Start{Program: g.id, Number: g.start.Number}, orders: []stopping.Order{first},
+		guard: g, reporter: g.client.Contact().Reporter, orders: []stopping.Order{first},
 		machine: stopping.New(stopping.Settings{Stop: syscall.SIGTERM, Patience: pick(g.world, 0, 50*ms)}),
 	}
 	k.process, g.pod.keeper = g.newProcess(keeperName, k.ended), k
-	k.in(g.upTo(10*ms), func() { k.step(stopping.Event{}) })
+	k.reporter.HTTP = &http.Client{Transport: k.process}
+	k.in(g.upTo(pick(g.world, 0, 10*ms)), func() { k.step(stopping.Event{}) })
 	return k
 }
 
@@ -94,21 +95,19 @@ func (k *keeper) do(e stopping.Effect) {
 	case stopping.KillAll:
 		k.then(func() { k.command.signalAll(syscall.SIGKILL) })
 	case stopping.Report:
-		k.then(func() { k.tell(func(c *sidecar) { c.commands.Grant(c.now, k.start) }, func() {}) })
+		k.then(func() { k.spawn(func() { k.reporter.Lives(k.alive) }) })
 	case stopping.SuspendAll, stopping.ContinueAll: // no scene has a terminal
 	}
-}
-
-func (k *keeper) tell(handle func(*sidecar), done func()) {
-	k.request(requestTimeout, func(c *sidecar) guard.Reply {
-		handle(c)
-		return c.reply()
-	}, func(guard.Reply) { done() })
 }
 
 // finish confirms the stop itself unless the guard answers in time, which ends the keeper.
 func (k *keeper) finish() {
 	k.status.gone = true
 	k.act("report that all is gone", k.report)
-	k.in(250*ms, func() { k.tell(func(c *sidecar) { c.commands.Confirm(c.now, k.start) }, k.end) })
+	k.in(250*ms, func() {
+		k.spawn(func() {
+			k.reporter.Gone(k.alive)
+			k.post("exit", k.end)
+		})
+	})
 }

@@ -6,10 +6,17 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/cmdline/exit"
 )
 
 // maxRestart is how long the kubelet takes to start a container again.
 const maxRestart = 2 * s
+
+// The exit codes that the sidecar does not choose itself.
+const (
+	killed  = exit.Signalled + int(syscall.SIGKILL)
+	crashed = 2 // Go ends a panic and a fatal error of its runtime with this code
+)
 
 // pod has the present process of each kind, and the faults that affect them.
 type pod struct {
@@ -23,12 +30,16 @@ type pod struct {
 	forwarder *forwarder
 	commands  []*command
 	app       *app // only in the mode restarts
-	programs  int  // how many podlease exec have started
 	kept      candidate.Orders
 
-	deletedAt time.Duration // 0 before the deletion
-	removed   bool
-	sigterms  int // that podlease exec has got
+	deletedAt     time.Duration // 0 before the deletion
+	removed       bool
+	sigterms      int           // that podlease exec has got
+	imageSignalAt time.Duration // when the kubelet has sent the image's own stop signal
+
+	hiccup        *hiccup       // of a coming request
+	hiccupAt      time.Duration // the last one
+	unconfirmedAt time.Duration // the last one that has hit the report of a stop
 
 	cutOff, slow, refuses    int // how many faults have this effect
 	trap                     func(*process)
@@ -81,8 +92,9 @@ func (p *pod) sidecarEnded() {
 	if p.forwarder != nil {
 		p.forwarder.link.close()
 	}
+	p.sidecar.closeAll()
 	switch {
-	case p.deletedAt != 0 || p.mode != restarts:
+	case p.deletedAt != 0 || p.mode != restarts || !exit.RestartsAllContainers(p.sidecar.exitCode):
 		p.restartLater(p.startSidecar)
 	default: // the Pod's rule restarts all containers
 		p.after(p.upTo(p.times.StopBudget/2), p.app.end)
@@ -105,15 +117,15 @@ func (p *pod) delete() {
 		return
 	}
 	p.deletedAt = p.now
-	hook, stepsDown := pick(p.world, candidate.Retire, candidate.Drain), p.mode.hasForward()
+	hook, stepsDown := pick(p.world, "/v1/retire", "/v1/drain"), p.mode.hasForward()
 	if p.mode == restarts {
-		hook = candidate.Retire
+		hook = "/v1/retire"
 	}
 	c := p.sidecar
 	c.in(p.upTo(200*ms), func() {
-		c.step(candidate.Event{Kind: candidate.HookRan, Deleted: true})
-		if c.order(candidate.Event{Kind: hook}); stepsDown {
-			c.order(candidate.Event{Kind: candidate.StepDown})
+		c.control(hook, p.injected)
+		if stepsDown {
+			_ = c.order(candidate.Event{Kind: candidate.StepDown})
 		}
 	})
 	p.after(p.upTo(200*ms), func() { p.signalApp(pick(p.world, syscall.SIGTERM, imageSignal, imageSignal)) })
@@ -128,6 +140,9 @@ func (p *pod) delete() {
 func (p *pod) signalApp(sig syscall.Signal) {
 	if sig == syscall.SIGTERM {
 		p.sigterms++
+	}
+	if sig == imageSignal {
+		p.imageSignalAt = p.now
 	}
 	p.guard.signal(sig)
 	if p.app != nil {
@@ -173,8 +188,8 @@ func (p *pod) remove() {
 type app struct {
 	*pod
 
-	works, ended bool
-	unguarded    bool // its sidecar could not restart it
+	works, ended  bool
+	unguardedTill time.Duration // its sidecar cannot have restarted it before
 }
 
 func (p *pod) startApp() {
@@ -193,7 +208,7 @@ func (p *pod) startApp() {
 }
 
 func (a *app) follow(c *sidecar) {
-	active := c.reply().Active
+	active := c.step(candidate.Event{Kind: candidate.Tick}).Active()
 	switch {
 	case active && !a.works:
 		a.note("the app works")
@@ -202,7 +217,7 @@ func (a *app) follow(c *sidecar) {
 	case !active && a.works:
 		a.note("the app reports its stop")
 		a.works = false
-		c.order(candidate.Event{Kind: candidate.StoppedActing})
+		c.control("/v1/stopped", false)
 	}
 }
 

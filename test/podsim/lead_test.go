@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-logr/logr/funcr"
@@ -182,8 +181,5 @@ func runLeadScene(t *testing.T, seed uint64, log func(string)) string {
 
 func TestLead(t *testing.T) {
 	t.Parallel()
-	search(t, func(seed uint64, log func(string)) (failure string) {
-		synctest.Test(t, func(t *testing.T) { failure = runLeadScene(t, seed, log) })
-		return failure
-	})
+	search(t, runLeadScene)
 }

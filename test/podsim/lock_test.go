@@ -22,6 +22,7 @@ type lease struct {
 	heldTill time.Duration // a stop budget before the deadline
 	renews   bool
 	released bool // while it was held
+	ended    bool // the candidate has stopped being active in this term
 }
 
 // remaining is 0 for a lease that has ended.

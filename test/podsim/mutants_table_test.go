@@ -39,6 +39,16 @@ func mutants() []mutant {
 				`c.cancelLease != nil && c.cancelWork != nil && !c.machine.Holding()`)},
 		{"a loss after a planned end counts as a release", "no event says so", inLead(),
 			edit("internal/candidate/events.go", ` || m.acts[Work]`, ``)},
+		{"the rest after a step-down never ends", outage, in(worker, hiccups),
+			edit("internal/candidate/machine.go", `min(m.orders.rest, never-m.now)`, `min(m.orders.rest*100000, never-m.now)`)},
+		{"a hand-written drain hook announces no deletion", "the image's stop signal", in(worker, deletions),
+			edit("internal/candidate/ending.go", `e.Deletion = DeletionLikely`, `e.Deletion = DeletionPossible`)},
+
+		// Kubernetes.
+		{"the restart rule spares a crash", overlap, in(restarts, crashes),
+			edit("internal/cmdline/exit/restart.go", `[]int32{OK, Unfit}`, `[]int32{OK, Settings, Unfit}`)},
+		{"one failed request ends the wait for a Job", "its Job's count", inJobs(),
+			edit("internal/sidecar/podstatus/deletion.go", `retries.failed(state{}, err)`, `return deletion{}, err`)},
 
 		// The sidecar's side of the command.
 		{"a closed connection confirms the stop", overlap, in(worker, connections),
@@ -71,6 +81,11 @@ func mutants() []mutant {
 		{"the guard ignores the grace period", "within its grace period", in(worker, frozenGuards),
 			edit(runningFile,
 				`case granted && a.Ending.Planned:`, `case false:`)},
+		{"one failed request stops the command", "although its term lasts", in(worker, hiccups),
+			edit(runningFile, `case a.Err != nil, c.killed:`, `case c.killed:`)},
+		{"one late reply turns a planned end into a failure", "within its grace period", in(worker, hiccups),
+			edit("internal/exec/guard/sidecar.go", `Permits: !s.old}`, `Permits: !s.old}
+		l.FinishForMs, err = 0, nil`)},
 		{"the guard confirms the stop when the first process exits", overlap, in(worker, mixed),
 			edit(runningFile,
 				`		m.commandExited(e.Result)`, `		m.commandGone(e.Result, nil)

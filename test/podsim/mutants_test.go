@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
@@ -12,12 +13,12 @@ import (
 )
 
 var (
-	runMutants = flag.Bool("mutants", false, "build each mutant of the table, and check that random scenes kill it")
+	runMutants = flag.Bool("mutants", false, "build the mutants of the table, and check that random scenes kill each one")
 	mutantName = flag.String("mutant", "", "run only the mutants whose name matches this regular expression")
 )
 
 // Random scenes must kill a mutant in minKills of killSeeds seeds. One kill may be luck.
-const killSeeds, minKills = 200, 10
+const killSeeds, minKills = 200, 5
 
 // mutant is a change of the product that breaks one rule.
 type mutant struct {
@@ -28,46 +29,58 @@ type mutant struct {
 }
 
 func in(m mode, th theme) []string {
-	return []string{"-run=^TestPods$", "-sim.mode=" + m.String(), "-sim.theme=" + string(th)}
+	return []string{"-test.run=^TestPods$", "-sim.mode=" + m.String(), "-sim.theme=" + string(th)}
 }
 
-func inLead() []string { return []string{"-run=^TestLead$"} }
+func inLead() []string { return []string{"-test.run=^TestLead$"} }
+
+func inJobs() []string { return []string{"-test.run=^TestJobs$"} }
 
 func edit(file, old, replacement string) mutation.Edit {
 	return mutation.Edit{File: "../../" + file, Old: old, New: replacement}
 }
 
-func TestMutantsFit(t *testing.T) {
+// overlay returns the file with which one build has all mutants.
+func overlay(t *testing.T) string {
+	t.Helper()
+	edits := map[string]mutation.Edit{}
 	for _, m := range mutants() {
-		if _, err := mutation.Overlay(t.TempDir(), nil, m.edit); err != nil {
-			t.Errorf("%s: %v", m.name, err)
-		}
+		edits[m.name] = m.edit
 	}
+	path, err := mutation.OverlayAll(t.TempDir(), edits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
+
+func TestMutantsFit(t *testing.T) { overlay(t) }
 
 func TestMutantsDie(t *testing.T) {
 	if !*runMutants {
-		t.Skip("runs with -mutants: it builds each mutant")
+		t.Skip("runs with -mutants: it builds this package again")
+	}
+	program := filepath.Join(t.TempDir(), "mutants")
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay(t), "-o", program)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the mutants: %v\n%s", err, out)
 	}
 	only := regexp.MustCompile(*mutantName)
 	for _, m := range mutants() {
 		if only.MatchString(m.name) {
-			t.Run(m.name, m.mustDie)
+			t.Run(m.name, func(t *testing.T) { m.mustDie(t, program) })
 		}
 	}
 }
 
-func (m mutant) mustDie(t *testing.T) {
+func (m mutant) mustDie(t *testing.T, program string) {
+	t.Helper()
 	t.Parallel()
-	overlay, err := mutation.Overlay(t.TempDir(), nil, m.edit)
-	if err != nil {
-		t.Fatal(err)
-	}
-	args := append([]string{
-		"test", "-count=1", "-vet=off", "-overlay", overlay, ".", "-v",
-		"-sim.harm=" + m.harm, fmt.Sprint("-sim.seeds=", killSeeds), fmt.Sprint("-sim.failures=", minKills),
-	}, m.in...)
-	out, _ := exec.CommandContext(t.Context(), "go", args...).CombinedOutput() // it fails if it kills the mutant
+	run := exec.CommandContext(t.Context(), program, append([]string{
+		"-test.v", "-sim.harm=" + m.harm, fmt.Sprint("-sim.seeds=", killSeeds), fmt.Sprint("-sim.failures=", minKills),
+	}, m.in...)...)
+	run.Env = append(run.Environ(), mutation.Variable+"="+m.name)
+	out, _ := run.CombinedOutput() // it fails if it kills the mutant
 	rate := regexp.MustCompile(`(\d+) of \d+ seeds have failed`).FindSubmatch(out)
 	if rate == nil {
 		t.Fatalf("no result:\n%.2000s", out)

@@ -1,6 +1,9 @@
 package podsim_test
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // process runs its inputs one by one, and the effects of each before the next. A fault can freeze or
 // kill it between any two of them.
@@ -8,6 +11,9 @@ type process struct {
 	*pod
 
 	name    string
+	number  int
+	alive   context.Context // ends with the process
+	die     context.CancelFunc
 	dead    bool
 	frozen  int // how many faults keep it frozen
 	busy    bool
@@ -19,7 +25,8 @@ type process struct {
 
 func (p *pod) newProcess(name string, onDeath func()) *process {
 	p.note("%s starts", name)
-	return &process{pod: p, name: name, onDeath: onDeath}
+	alive, die := context.WithCancel(p.lasts)
+	return &process{pod: p, name: name, number: p.nextNumber(), alive: alive, die: die, onDeath: onDeath}
 }
 
 // runs is false for a process that is frozen, dead, or was never started.
@@ -129,6 +136,8 @@ func (p *process) end() {
 	if p.lives() {
 		p.note("%s ends", p.name)
 		p.dead = true
+		p.die()
+		p.settle()
 		p.onDeath()
 	}
 }

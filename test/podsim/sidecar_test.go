@@ -1,24 +1,33 @@
 package podsim_test
 
 import (
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/podlease/podlease/internal/candidate"
-	"github.com/podlease/podlease/internal/exec/guard"
+	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/forwarder/protocol"
-	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/sidecar/forwarding"
+	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// sidecar drives its three machines as pkg/election, statusapi and forwarding do.
+// sidecar drives its three machines as pkg/election and forwarding do.
 type sidecar struct {
 	*process
 
 	machine  *candidate.Machine
-	commands permits.Commands
+	commands *workload.Command
 	permits  *forwarding.Permits // nil without a forwarder
+
+	statusHandler, controlHandler http.Handler
+	open                          []*connection // their handlers wait
+	changes                       chan struct{} // closed at the next change
+
+	exitCode  int
+	failures  int // consecutive failed starts of the command
+	resumedAt time.Duration
 
 	lease      *lease
 	contending bool
@@ -33,18 +42,19 @@ type sidecar struct {
 }
 
 func (p *pod) startSidecar() {
-	c := &sidecar{commands: permits.Commands{TTL: p.times.TTL}}
+	c := &sidecar{commands: workload.NewCommand(p.times.TTL), changes: make(chan struct{}), exitCode: killed}
 	c.process, p.sidecar = p.newProcess("sidecar", p.sidecarEnded), c
 	c.machine = candidate.New(candidate.Settings{
 		StopBudget: p.times.StopBudget, Grace: p.grace, DrainTimeout: 25 * s, Retry: 200 * ms,
 		NativeSidecar: !p.mode.hasExec(), SeesWorkload: p.mode.hasExec(),
-		Forwards: p.mode.hasForward(), Restarts: p.mode == restarts, DeletionHook: true,
+		Forwards: p.mode.hasForward(), Restarts: p.mode == restarts, DeletionHook: p.injected,
 	})
 	if p.mode.hasForward() {
 		c.permits = forwarding.NewPermits(forwarding.Settings{
 			TTL: p.times.TTL, RenewInterval: p.times.RenewInterval, StopBudget: p.times.StopBudget, StepsDown: true,
 		})
 	}
+	c.makeHandlers()
 	c.observe()
 	c.step(candidate.Event{Kind: candidate.Start, Orders: p.kept})
 	c.every(200*ms, func() { c.observe(); c.judgeDelays() })
@@ -56,7 +66,7 @@ func (c *sidecar) tick() { c.step(candidate.Event{Kind: candidate.Tick}) }
 
 // step returns the state after the event.
 func (c *sidecar) step(e candidate.Event) election.Leadership {
-	c.see(candidate.Command, c.commands.Live(c.now))
+	c.see(candidate.Command, c.commands.Live())
 	c.see(candidate.Forwarder, c.permits != nil && c.permits.Passing(c.now))
 	active := c.machine.Phase() == candidate.Active
 	c.apply(e)
@@ -85,9 +95,9 @@ func (c *sidecar) step(e candidate.Event) election.Leadership {
 
 // noteEnd remembers for the rules whether an order has ended the term of a Pod that stays.
 func (c *sidecar) noteEnd(e candidate.Event) {
-	c.plannedAt = 0
+	c.plannedAt, c.lease.ended = 0, true
 	if slices.Contains([]candidate.EventKind{candidate.StepDown, candidate.Pause, candidate.Drain}, e.Kind) &&
-		!c.machine.Retired() && c.deletedAt == 0 {
+		c.machine.Ending().Deletion < candidate.DeletionLikely && c.deletedAt == 0 {
 		c.plannedAt = c.now
 	}
 }
@@ -101,7 +111,7 @@ func (c *sidecar) see(actor candidate.Actor, acts bool) {
 func (c *sidecar) leadership() election.Leadership {
 	m := c.machine
 	l := election.Leadership{
-		Role: election.Standby, State: m.Status(candidate.Status{}).State, Draining: m.Draining(), Retired: m.Retired(),
+		Lock: "orders", Role: election.Standby, State: m.Status(candidate.Status{}).State, Draining: m.Draining(), Retired: m.Retired(),
 		Ending: m.Ending(),
 	}
 	if c.remaining() > 0 {
@@ -121,8 +131,16 @@ func (c *sidecar) apply(e candidate.Event) {
 		c.do(effect)
 	}
 	if c.machine.Phase() == candidate.Closed {
-		c.in(0, c.end)
+		c.in(0, c.exit)
 	}
+}
+
+// exit ends the process after its candidate has ended.
+func (c *sidecar) exit() {
+	if c.exitCode == killed {
+		c.exitCode = exit.OK
+	}
+	c.end()
 }
 
 func (c *sidecar) do(e candidate.Effect) {
@@ -138,8 +156,14 @@ func (c *sidecar) do(e candidate.Effect) {
 		c.then(c.stopContending)
 	case candidate.Renew:
 		c.act("renew", func() { l.renews = true })
-	case candidate.LetExpire, candidate.Restart:
+	case candidate.LetExpire:
 		c.act("let the lease expire", func() { l.renews = false })
+	case candidate.Restart:
+		c.act("exit for a restart", func() { l.renews, c.exitCode = false, exit.Lost })
+	case candidate.SetPriority: // only a failed start lowers it
+		if c.failures++; e.Priority == 0 {
+			c.failures = 0
+		}
 	case candidate.KeepOrders:
 		c.then(func() { c.kept = e.Orders })
 	case candidate.PhaseChanged:
@@ -159,7 +183,7 @@ func (c *sidecar) stopContending() {
 
 func (c *sidecar) observe() {
 	e := candidate.Event{Kind: candidate.Observed, Stopped: c.machine.Phase() == candidate.Stopping}
-	if c.mode.hasExec() && !c.commands.Present(c.now) || c.commands.Frozen(c.now) {
+	if absent, _ := c.commands.Obstacle(); c.mode.hasExec() && absent != "" || c.commands.Frozen() {
 		e.Workload = candidate.Status{State: candidate.StateNoCommand, Reason: "no command"}
 	}
 	if c.permits != nil && c.permits.Obstacle(c.now) != "" {
@@ -169,45 +193,27 @@ func (c *sidecar) observe() {
 }
 
 // order follows an order unless the machine refuses it.
-func (c *sidecar) order(e candidate.Event) {
-	if c.tick(); c.machine.Refusal(e) == "" {
-		c.step(e)
+func (c *sidecar) order(e candidate.Event) error {
+	c.tick()
+	if why := c.machine.Refusal(e); why != "" {
+		return &election.RefusedError{Reason: why}
 	}
+	c.step(e)
+	return nil
 }
 
 // changed passes a change of the leadership to those who watch it.
 func (c *sidecar) changed() {
-	if g := c.guard; g != nil && g.connectedTo == c {
-		g.in(c.latency(), g.askSoon)
-	}
+	close(c.changes)
+	c.changes = make(chan struct{})
 	if c.permits != nil {
 		c.in(0, c.updateForwarder)
 	}
 }
 
-// reply is the state as podlease exec gets it.
-func (c *sidecar) reply() guard.Reply {
-	l := c.step(candidate.Event{Kind: candidate.Tick})
-	return guard.Reply{
-		Active: l.Active(), ValidFor: l.ValidFor, Ending: l.Ending, HeldFor: l.HeldFor, Term: l.Term, State: l.State,
-		StopBudget: c.times.StopBudget, Forwards: c.permits != nil,
-	}
-}
-
-// commandEnded handles the guard's report of an end.
-func (c *sidecar) commandEnded(start permits.Start, outcome guard.Outcome) {
-	c.commands.Confirm(c.now, start)
-	switch othersRun := c.commands.OthersRun(c.now, start.Program); {
-	case outcome != guard.Interrupted:
-		c.order(candidate.Event{Kind: candidate.CommandEnded, Failed: outcome == guard.Failed, OthersRun: othersRun})
-	case !othersRun:
-		c.order(candidate.Event{Kind: candidate.StoppedActing})
-	}
-}
-
 func (c *sidecar) facts() forwarding.Facts {
 	return forwarding.Facts{
-		Leadership: c.step(candidate.Event{Kind: candidate.Tick}), HasCommand: c.commands.Live(c.now),
+		Leadership: c.step(candidate.Event{Kind: candidate.Tick}), HasCommand: c.commands.Live(),
 	}
 }
 
@@ -250,7 +256,7 @@ func (c *sidecar) forwarderReports(r protocol.Report) {
 // moment, and another fault then follows.
 func (c *sidecar) preemption(critical bool) time.Duration {
 	switch {
-	case critical && !c.calm && c.theme != stalls && c.chance(20):
+	case critical && !c.calm && c.theme != stalls && c.theme != hiccups && c.chance(20):
 		c.disturbed()
 		c.after(ms, func() { c.inject(c.pod) })
 	case c.slow == 0 || !c.chance(20):

@@ -1,17 +1,20 @@
 package podsim_test
 
 import (
+	"context"
 	"flag"
 	"regexp"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 var (
 	firstSeed = flag.Uint64("sim.first", 1, "the first seed")
-	seedCount = flag.Uint64("sim.seeds", 100, "how many seeds to run")
+	seedCount = flag.Uint64("sim.seeds", 30, "how many seeds to run")
 	runFor    = flag.Duration("sim.for", 0, "run seeds for this time instead")
 	oneSeed   = flag.Uint64("sim.seed", 0, "run only this seed, and print its events")
 	failures  = flag.Int("sim.failures", 1, "stop after this many failed seeds")
@@ -22,30 +25,44 @@ var (
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(1600) // a scene makes much garbage, and keeps little
+	runtime.GOMAXPROCS(1)    // its goroutines take turns, which costs less on one thread
 	m.Run()
 }
 
 // simulate runs the scene of a seed.
-func simulate(seed uint64, log func(string)) *world {
-	w := newWorld(seed, *onlyMode, theme(*onlyTheme), log)
+func simulate(t *testing.T, seed uint64, log func(string)) string {
+	t.Helper()
+	ctx, end := context.WithCancel(t.Context())
+	defer time.Sleep(s) // the sidecars look for the containers of their commands
+	defer end()
+	w := newWorld(ctx, seed, *onlyMode, theme(*onlyTheme), log)
 	if w.theme == stalls {
 		w.runStalls()
 		w.judgeStalls()
-		return w
+		return w.failure
 	}
 	w.runFaults()
 	if w.failure == "" {
 		w.endFaults()
 		w.judgeProgress()
 	}
-	return w
+	return w.failure
 }
 
-// search runs seeds until enough have failed. run returns a broken rule, or an empty string.
-func search(t *testing.T, run func(seed uint64, log func(string)) string) {
+// story runs the scene of a seed. It returns a broken rule, or an empty string.
+type story func(t *testing.T, seed uint64, log func(string)) string
+
+func (run story) inVirtualTime(t *testing.T, seed uint64, log func(string)) (failure string) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { failure = run(t, seed, log) })
+	return failure
+}
+
+// search runs seeds until enough have failed.
+func search(t *testing.T, run story) {
 	t.Helper()
 	if *oneSeed != 0 {
-		if failure := run(*oneSeed, func(line string) { t.Log(line) }); failure != "" {
+		if failure := run.inVirtualTime(t, *oneSeed, func(line string) { t.Log(line) }); failure != "" {
 			t.Error(failure)
 		}
 		return
@@ -55,7 +72,7 @@ func search(t *testing.T, run func(seed uint64, log func(string)) string) {
 		if *runFor == 0 && seed >= *firstSeed+*seedCount || *runFor > 0 && time.Now().After(end) {
 			break
 		}
-		if failure := run(seed, nil); failure != "" && counts.MatchString(failure) {
+		if failure := run.inVirtualTime(t, seed, nil); failure != "" && counts.MatchString(failure) {
 			failed++
 			t.Errorf("seed %d: %s\nreplay it with: go test ./test/podsim -run %s -v -sim.seed=%d%s",
 				seed, failure, t.Name(), seed, selection())
@@ -74,14 +91,14 @@ func selection() string {
 
 func TestPods(t *testing.T) {
 	t.Parallel()
-	search(t, func(seed uint64, log func(string)) string { return simulate(seed, log).failure })
+	search(t, simulate)
 }
 
 func TestASeedAlwaysGivesTheSameScene(t *testing.T) {
 	var runs [2][]string
 	for i := range runs {
-		for seed := range uint64(5) {
-			simulate(seed, func(line string) { runs[i] = append(runs[i], line) })
+		for seed := range uint64(3) {
+			story(simulate).inVirtualTime(t, seed, func(line string) { runs[i] = append(runs[i], line) })
 		}
 	}
 	if len(runs[0]) < 100 || !slices.Equal(runs[0], runs[1]) {

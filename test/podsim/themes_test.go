@@ -14,28 +14,34 @@ const (
 	deletions     theme = "deletions"
 	starts        theme = "starts"
 	connections   theme = "connections"
+	hiccups       theme = "hiccups" // only step-downs, and single requests that fail or are late
+	crashes       theme = "crashes"
 )
 
 func (w *world) drawTheme() theme {
 	if !w.mode.hasExec() {
-		return pick(w, mixed, mixed, connections)
+		return pick(w, mixed, mixed, connections, crashes)
 	}
 	return pick(w, mixed, mixed, mixed, mixed, mixed, mixed, stalls, frozenGuards, frozenKeepers,
-		deletions, starts, connections)
+		deletions, starts, connections, hiccups)
 }
 
-// faultsOfTheme always includes resume, or a pause would end the scene early.
+// faultsOfTheme includes resume, or a pause would end the scene early. Without it, each rest after a
+// step-down has to end by itself.
 func (w *world) faultsOfTheme() []fault {
 	names := map[theme][]string{
 		frozenGuards:  {"step down", "podlease exec freezes for long"},
 		frozenKeepers: {"cut off from the nodes", "the keeper freezes for long"},
 		deletions:     {"the Pod is deleted", "retire", "a signal", "the lease ends early", "step down"},
+		hiccups:       {"step down", "a hiccup", "a hiccup at a step-down"},
+		crashes:       {"step down", "the sidecar crashes", "a process is killed"},
 		starts:        {"a trap in the next holder"},
 		connections: {
 			"step down", "connections are closed", "connections are refused", "the role moves to and fro",
 		},
 	}[w.theme]
 	return slices.DeleteFunc(faults(), func(f fault) bool {
-		return f.name != "resume" && !slices.Contains(names, f.name) && (w.theme != mixed || w.chance(50))
+		resumes := f.name == "resume" && w.theme != hiccups
+		return !resumes && !slices.Contains(names, f.name) && (w.theme != mixed || w.chance(50))
 	})
 }

@@ -1,10 +1,12 @@
 // Package podsim_test simulates the Pods of one lock in virtual time. The product's own machines
-// decide for the sidecar, the guard, the keeper and the forwarder. This package plays all that is
-// between them: the lock, the connections, the kernel and the kubelet.
+// decide for the sidecar, the guard, the keeper and the forwarder, and its own client and handlers
+// connect podlease exec to the sidecar. This package plays the rest: the lock, the connections, the
+// kernel and the kubelet.
 package podsim_test
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -43,6 +45,8 @@ type scene struct {
 	grace    time.Duration
 	// contained says that podlease exec is the first process of its container.
 	contained bool
+	// injected says that the sidecar's own hook announces a deletion. Otherwise a hand-written one does.
+	injected bool
 	// unkillable says that the children of commands outlive SIGKILL.
 	unkillable bool
 }
@@ -50,7 +54,10 @@ type scene struct {
 // world is one run of one scene.
 type world struct {
 	scene
+	goroutines
 
+	lasts    context.Context // until the scene ends
+	numbers  int             // of processes and connections
 	rng      *rand.Rand
 	now      time.Duration
 	agenda   []item // the next one is last
@@ -66,11 +73,13 @@ type world struct {
 }
 
 // newWorld draws the mode and the theme too, unless the arguments name them.
-func newWorld(seed uint64, onlyMode string, onlyTheme theme, log func(string)) *world {
-	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: boot, log: log}
+func newWorld(ctx context.Context, seed uint64, onlyMode string, onlyTheme theme, log func(string)) *world {
+	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: boot, log: log, lasts: ctx}
+	w.began, w.timer, w.posted = time.Now(), time.NewTimer(time.Hour), make(chan struct{}, 1)
 	w.scene = scene{
 		mode: pick(w, worker, worker, worker, server, server, forwarded, restarts), replicas: pick(w, 2, 3),
 		times: timing.Defaults(pick(w, 10*s, 10*s, 4*s, 2*s)), grace: pick(w, 0, 3*s, 15*s), contained: w.chance(50),
+		injected: w.chance(70),
 	}
 	for m := range restarts + 1 {
 		if m.String() == onlyMode {
@@ -91,6 +100,11 @@ func newWorld(seed uint64, onlyMode string, onlyTheme theme, log func(string)) *
 }
 
 func pick[T any](w *world, choices ...T) T { return choices[w.rng.IntN(len(choices))] }
+
+func (w *world) nextNumber() int {
+	w.numbers++
+	return w.numbers
+}
 
 func (w *world) chance(percent int) bool { return w.rng.IntN(100) < percent }
 
@@ -123,14 +137,21 @@ func (w *world) after(d time.Duration, do func()) {
 
 // runUntil checks the rules after each item, and stops at the first broken one.
 func (w *world) runUntil(end time.Duration) {
-	for w.failure == "" && len(w.agenda) > 0 && w.agenda[len(w.agenda)-1].at <= end {
-		next := w.agenda[len(w.agenda)-1]
-		w.agenda, w.now = w.agenda[:len(w.agenda)-1], next.at
-		next.do()
-		w.judgeExclusion()
-	}
-	if w.failure == "" {
-		w.now = end
+	for w.failure == "" {
+		next := item{at: end + 1}
+		if len(w.agenda) > 0 {
+			next = w.agenda[len(w.agenda)-1]
+		}
+		switch {
+		case next.at <= w.now:
+			w.agenda = w.agenda[:len(w.agenda)-1]
+			next.do()
+			w.judgeExclusion()
+		case w.now < end:
+			w.advance(min(next.at, end))
+		default:
+			return
+		}
 	}
 }
 

@@ -13,6 +13,13 @@ import (
 // Edit replaces a text in a file. The text must occur exactly once.
 type Edit struct{ File, Old, New string }
 
+func (e Edit) apply(text string) (string, error) {
+	if n := strings.Count(text, e.Old); n != 1 {
+		return "", fmt.Errorf("%s contains this text %d times, want once: update the table of mutants\n%s", e.File, n, e.Old)
+	}
+	return strings.Replace(text, e.Old, e.New, 1), nil
+}
+
 // Overlay writes the changed files to dir, and returns the file for the flag -overlay of the go
 // command. replaced has further entries of that file, by absolute path. It may be nil.
 func Overlay(dir string, replaced map[string]string, edits ...Edit) (string, error) {
@@ -31,11 +38,11 @@ func Overlay(dir string, replaced map[string]string, edits ...Edit) (string, err
 		if err != nil {
 			return "", err
 		}
-		if n := strings.Count(string(text), e.Old); n != 1 {
-			return "", fmt.Errorf("%s contains this text %d times, want once: update the table of mutants\n%s", e.File, n, e.Old)
+		broken, err := e.apply(string(text))
+		if err != nil {
+			return "", err
 		}
 		replace[path] = filepath.Join(dir, fmt.Sprintf("%d-%s", i, filepath.Base(e.File)))
-		broken := strings.Replace(string(text), e.Old, e.New, 1)
 		if err := os.WriteFile(replace[path], []byte(broken), 0o600); err != nil {
 			return "", err
 		}

@@ -1,0 +1,104 @@
+package podsim_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/pkg/election"
+)
+
+// endpoints is the candidate as the sidecar's handlers see it.
+type endpoints struct {
+	*sidecar
+
+	stream string // the name of the event stream that asks, or empty
+}
+
+func (c *sidecar) makeHandlers() {
+	e := endpoints{sidecar: c}
+	c.statusHandler = c.withPod(statusapi.NewHandler(e, nil))
+	c.controlHandler = c.withPod(statusapi.NewControlHandler(e, e, c.commands))
+	if c.permits != nil {
+		c.commands.OnStarting, c.commands.OnStopping, c.commands.OnFailed = c.awaitPorts, c.hold, c.permits.CommandFailed
+	}
+}
+
+func (c *sidecar) withPod(h http.Handler) http.Handler {
+	return statusapi.WithPod(h, statusapi.Pod{
+		StopBudget: c.times.StopBudget, Forwards: c.permits != nil, Control: controlAddress, Ending: c.machine.Ending,
+	})
+}
+
+// handler returns the handler at an address. A request that waits has a name.
+func (c *sidecar) handler(address, name string) http.Handler {
+	switch {
+	case address == controlAddress:
+		return c.controlHandler
+	case name != "":
+		return c.withPod(statusapi.NewHandler(endpoints{c, name}, nil))
+	}
+	return c.statusHandler
+}
+
+func (e endpoints) Leadership() election.Leadership {
+	return e.step(candidate.Event{Kind: candidate.Tick})
+}
+
+// Changed is the first call of an event stream after each wait.
+func (e endpoints) Changed() <-chan struct{} {
+	e.awaitTurn(e.stream)
+	return e.changes
+}
+
+func (endpoints) Health() election.Health         { return election.Health{} }
+func (endpoints) Nodes() []election.NodeState     { return nil }
+func (endpoints) RecordRun(context.Context) error { return nil } // no scene has scheduled work
+
+func (e endpoints) Drain() error   { return e.order(candidate.Event{Kind: candidate.Drain}) }
+func (e endpoints) Retire() error  { return e.order(candidate.Event{Kind: candidate.Retire}) }
+func (e endpoints) Pause() error   { return e.order(candidate.Event{Kind: candidate.Pause}) }
+func (e endpoints) Stopped() error { return e.order(candidate.Event{Kind: candidate.StoppedActing}) }
+
+func (e endpoints) Resume() error {
+	e.resumedAt = e.now
+	return e.order(candidate.Event{Kind: candidate.Resume})
+}
+
+func (e endpoints) SetDeleted(deleted bool) {
+	e.step(candidate.Event{Kind: candidate.HookRan, Deleted: deleted})
+}
+
+func (e endpoints) StepDown(rest time.Duration) error {
+	return e.order(candidate.Event{Kind: candidate.StepDown, Rest: rest})
+}
+
+func (e endpoints) CommandEnded(failed, othersRun bool) error {
+	return e.order(candidate.Event{Kind: candidate.CommandEnded, Failed: failed, OthersRun: othersRun})
+}
+
+// awaitPorts does not wait: podlease exec asks again.
+func (c *sidecar) awaitPorts(_ context.Context, term string) error {
+	if !c.permits.PortsFree(term) {
+		return &election.RefusedError{Reason: "the forwarder has the app's ports"}
+	}
+	return nil
+}
+
+// hold makes new connections wait, and returns when the app has none.
+func (c *sidecar) hold(_ context.Context, term string) error {
+	name, limit := fmt.Sprint("hold ", c.nextNumber()), c.now+c.times.StopBudget
+	c.permits.Hold(c.now, term)
+	c.updateForwarder()
+	for wait := 5 * ms; c.now < limit; wait = 50 * ms {
+		time.Sleep(wait)
+		c.awaitTurn(name)
+		if c.permits.Idle(c.now) {
+			return nil
+		}
+	}
+	return &election.RefusedError{Reason: "the forwarder may still have connections"}
+}
