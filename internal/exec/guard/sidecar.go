@@ -155,9 +155,10 @@ func (s *Sidecar) at(address string) sidecarclient.Client {
 	return sidecarclient.Client{URL: address, HTTP: s.HTTP, Command: s.id}
 }
 
-// waitForNext waits until the next request is due.
+// waitForNext waits until the next request is due. The interval counts from the last one, so a
+// timeout or a stall uses up no more of the permit than it must.
 func (s *Sidecar) waitForNext(ctx context.Context, last Reply) {
-	timer := time.NewTimer(last.Interval())
+	timer := time.NewTimer(last.Sent + last.Interval() - s.Clock())
 	defer timer.Stop()
 	select {
 	case <-s.start.changed:
