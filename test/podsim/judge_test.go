@@ -136,8 +136,9 @@ func (p *pod) judgeDelays() {
 	if p.now > max(p.idleSince, p.stoppingSince)+p.times.StopBudget+s {
 		p.fail("the hand-over of %s waits for nothing", p.name)
 	}
+	heardAt := max(p.plannedAt, p.hiccupAt+requestTimeout) // the guard waits for a late reply
 	for _, c := range p.commands {
-		due := p.plannedAt > c.began && p.now > p.plannedAt+p.times.StopBudget && p.deletedAt == 0
+		due := p.plannedAt > c.began && p.now > heardAt+p.times.StopBudget && p.deletedAt == 0
 		if due && c.main && c.stopSignal == 0 && p.undisturbed(c.began) {
 			p.fail("the stop signal for the command of %s is late", p.name)
 		}

@@ -96,7 +96,7 @@ func (k *keeper) do(e stopping.Effect) {
 		k.then(func() { k.command.signalAll(syscall.SIGKILL) })
 	case stopping.Report:
 		k.then(func() { k.spawn(func() { k.reporter.Lives(k.alive) }) })
-	case stopping.SuspendAll, stopping.ContinueAll: // no scene has a terminal
+	case stopping.SuspendAll, stopping.ContinueAll, stopping.LowerPriority: // no scene has a terminal, or a CPU limit
 	}
 }
 

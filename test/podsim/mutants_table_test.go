@@ -40,7 +40,8 @@ func mutants() []mutant {
 		{"a loss after a planned end counts as a release", "no event says so", inLead(),
 			edit("internal/candidate/events.go", ` || m.acts[Work]`, ``)},
 		{"the rest after a step-down never ends", outage, in(worker, hiccups),
-			edit("internal/candidate/machine.go", `min(m.orders.rest, never-m.now)`, `min(m.orders.rest*100000, never-m.now)`)},
+			edit("internal/candidate/machine.go",
+				`min(m.orders.rest, never-m.now)`, `min(m.orders.rest*100000, never-m.now)`)},
 		{"a hand-written drain hook announces no deletion", "the image's stop signal", in(worker, deletions),
 			edit("internal/candidate/ending.go", `e.Deletion = DeletionLikely`, `e.Deletion = DeletionPossible`)},
 

@@ -111,8 +111,8 @@ func (c *sidecar) see(actor candidate.Actor, acts bool) {
 func (c *sidecar) leadership() election.Leadership {
 	m := c.machine
 	l := election.Leadership{
-		Lock: "orders", Role: election.Standby, State: m.Status(candidate.Status{}).State, Draining: m.Draining(), Retired: m.Retired(),
-		Ending: m.Ending(),
+		Lock: "orders", Role: election.Standby, State: m.Status(candidate.Status{}).State,
+		Draining: m.Draining(), Retired: m.Retired(), Ending: m.Ending(),
 	}
 	if c.remaining() > 0 {
 		l.Term = c.lease.term

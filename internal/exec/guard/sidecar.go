@@ -165,6 +165,10 @@ func (s *Sidecar) waitForNext(ctx context.Context, last Reply) {
 	case <-timer.C:
 	case <-ctx.Done():
 	}
+	select {
+	case <-s.start.changed: // if both have come, one request is enough
+	default:
+	}
 }
 
 // ask asks for a permit after Begin, and otherwise only for the state. Without a reply, the end of a
