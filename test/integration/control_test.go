@@ -109,7 +109,7 @@ var _ = Describe("The control endpoints", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("are available as subcommands, for exec hooks", func(ctx SpecContext) {
-		active, standby := pair(ctx, nodes(3))
+		active, standby := pair(ctx, nodes(3), "--ttl=1m") // the stop budget must outlast the start of a subcommand
 		run := func(c *sidecartest.Sidecar, args ...string) (int, string) {
 			GinkgoHelper()
 			code, stdout, stderr, err := program.Run(ctx, []string{"PODLEASE_CONTROL_LISTEN=" + c.Control}, args...)

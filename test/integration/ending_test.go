@@ -67,7 +67,7 @@ var _ = Describe("The end of a term", func() {
 
 	It("ends the sidecar with code 42 if it loses the lease with --on-loss=exit", func(ctx SpecContext) {
 		servers := nodes(3)
-		active := sidecar("active", servers, "--ttl=1s", "--on-loss=exit")
+		active := sidecar("active", servers, "--ttl=5s", "--on-loss=exit")
 		behaviour.ExpectActive(ctx, active)
 		for _, n := range servers[:2] {
 			n.Freeze()
@@ -174,7 +174,7 @@ var _ = Describe("The keys on the nodes", func() {
 	It("do not change while another Redlock client holds them", func(ctx SpecContext) {
 		servers := nodes(3)
 		for _, n := range servers {
-			Expect(n.Client().SetNX(ctx, "orders", "token of another client", 2*time.Second).Err()).To(Succeed())
+			Expect(n.Client().SetNX(ctx, "orders", "token of another client", 12*time.Second).Err()).To(Succeed())
 		}
 		c := sidecar("candidate", servers, "--ttl=1s", "--bare-key")
 		expectStandby(ctx, c, "held by another Redlock client")

@@ -108,7 +108,7 @@ func loading(ctx SpecContext) *redistest.Server {
 	n := redistest.Start(GinkgoTB(), redistest.WithoutWait(), redistest.WithConfig(
 		"key-load-delay 2000", "loading-process-events-interval-bytes 1024", "rdbcompression no"))
 	n.Ready()
-	_, err := n.Client().Pipelined(ctx, func(p redis.Pipeliner) error {
+	_, err := n.Client().WithTimeout(behaviour.Timeout).Pipelined(ctx, func(p redis.Pipeliner) error {
 		for i := range 15000 {
 			p.Set(ctx, fmt.Sprint("filler:", i), make([]byte, 1024), 0)
 		}

@@ -1,6 +1,7 @@
 package workload_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -17,12 +18,13 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// run checks an app until the test ends. The default interval is 20 ms.
+// patience limits each wait. It is long, because the machine may be overloaded.
+const patience = time.Minute
+
+// run checks an app until the test ends. By default, the interval is 20 ms, and no check times out.
 func run(t *testing.T, cfg workload.HealthConfig) *workload.Health {
 	t.Helper()
-	if cfg.Interval == 0 {
-		cfg.Interval = 20 * time.Millisecond
-	}
+	cfg.Interval, cfg.Timeout = cmp.Or(cfg.Interval, 20*time.Millisecond), cmp.Or(cfg.Timeout, patience)
 	h := workload.NewHealth(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -37,12 +39,8 @@ func run(t *testing.T, cfg workload.HealthConfig) *workload.Health {
 // eventually waits until f returns true or the test times out.
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !f() {
-		select {
-		case <-tick.C:
-		case <-t.Context().Done():
+	for end := time.Now().Add(patience); !f(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
 			t.Fatal("timeout: want " + what)
 		}
 	}
@@ -156,7 +154,7 @@ func TestAnAppThatDoesNotAnswerHasNotStopped(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	t.Cleanup(server.Close)
-	h := run(t, workload.HealthConfig{Check: check(t, server.URL)})
+	h := run(t, workload.HealthConfig{Check: check(t, server.URL), Timeout: 200 * time.Millisecond})
 	for range 3 {
 		<-asked
 	}

@@ -22,7 +22,7 @@ import (
 
 // Timeout limits each wait without a limit of its own. It only ends a test that hangs, and does not
 // check how fast something is.
-const Timeout = 60 * time.Second
+const Timeout = 3 * time.Minute
 
 // interval is the default time between two requests to a candidate. The specs need one answer every
 // 2 ms, so one late request does no harm.

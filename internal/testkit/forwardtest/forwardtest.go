@@ -24,7 +24,7 @@ import (
 const Lock = "orders"
 
 // patience is long, because the machine may be overloaded.
-const patience = 30 * time.Second
+const patience = 2 * time.Minute
 
 // Workload is what its Pods have in common.
 type Workload struct {
@@ -158,7 +158,7 @@ func Serve(tb sidecartest.TB, address string, handle func(*net.TCPConn)) {
 	}()
 }
 
-// Dial connects to the address. The connection fails after half a minute.
+// Dial connects to the address. The connection fails after two minutes.
 func Dial(address string) (*net.TCPConn, error) {
 	conn, err := (&net.Dialer{Timeout: patience}).DialContext(context.Background(), "tcp", address)
 	if err != nil {

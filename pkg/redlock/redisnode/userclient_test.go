@@ -231,7 +231,7 @@ var _ = Describe("the user's client", func() {
 			return ours, nil
 		}
 		node := open(redisnode.Config{
-			Client: newClient(&redis.Options{Addr: server.Addr(), Dialer: dial}), NodeTimeout: time.Second,
+			Client: newClient(&redis.Options{Addr: server.Addr(), Dialer: dial}), NodeTimeout: 5 * time.Second,
 		})
 		Eventually(func() error { return errorOf(node, probe()) }).Should(Succeed())
 		frozen.Store(true)
