@@ -103,6 +103,7 @@ type application struct {
 	Name, Repository, Path, Namespace, ReleaseName string
 	Wave                                           int
 	Values                                         map[string]string
+	ValueFiles                                     []string // they need Values
 	ServerSideApply                                bool
 }
 

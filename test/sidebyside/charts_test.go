@@ -12,24 +12,28 @@ import (
 )
 
 // chart is a real program under a Helm chart that knows nothing of podlease. It passes through the
-// steps that podlease adopt prints, an upgrade, a dead machine, and the printed way back.
+// steps that podlease adopt prints, an upgrade and its rollback, a dead machine, and the printed way
+// back.
 type chart struct {
-	// name is that of the folder in testdata/charts, the release, the Deployment and the Service.
+	// name is that of the folder in testdata/charts, the release, the workload and the Service.
 	name string
+	// kind is that of the workload. Empty means Deployment.
+	kind string
 	// helm is the program helm or helm4.
 	helm string
 	// valuesKey is the key below which the chart nests its values, if any.
 	valuesKey string
 	// claim is the access mode of the chart's claim, if it has one.
 	claim string
-	// user returns a new client, and a check that the program has kept its data, or nil.
+	// user returns a new client, and a check that the program has kept its data, or nil. A
+	// worker has no user, and writes to the journal.
 	user func() (*client, func(*side))
 
 	// flags are those of podlease adopt, and gain is what it must promise.
 	flags []string
 	gain  adopt.Gain
-	// tolerates means that the user follows the warning about tolerationSeconds.
-	tolerates bool
+	// onlySteps means that the chart has no value for adopt's optional advice.
+	onlySteps bool
 	// rollsBack ends the way back with helm rollback, and not with the old values.
 	rollsBack bool
 
@@ -49,6 +53,8 @@ var (
 	// A Service with a number loses only the connections to an app that starts or stops.
 	handsOver = limits{bound: bound{requests: 25, idle: 10 * time.Second}, backWithin: 15 * time.Second}
 	failsOver = limits{backWithin: 35 * time.Second}
+	// A worker without podlease goes on writing on a machine that is cut off.
+	workerFailsOver = limits{bound: bound{idle: failsOver.backWithin}, backWithin: failsOver.backWithin}
 )
 
 var charts = []chart{
@@ -64,12 +70,12 @@ var charts = []chart{
 	},
 	{
 		name: "postgres", helm: "helm", claim: "ReadWriteMany", user: postgresUser,
-		flags: []string{"--stop-signal=INT"}, gain: adopt.Nothing, tolerates: true,
+		flags: []string{"--stop-signal=INT"}, gain: adopt.Nothing,
 		upgrade: restartsOnce, deadMachine: limits{backWithin: 2 * time.Minute},
 	},
 	{
 		name: "prometheus", helm: "helm4", valuesKey: "server", claim: "ReadWriteOnce", user: prometheusUser,
-		gain:    adopt.FasterRollouts,
+		gain:    adopt.Nothing, // its standby is optional, and shares the machine
 		upgrade: handsOver, deadMachine: restartsOnce,
 	},
 	{
@@ -77,7 +83,27 @@ var charts = []chart{
 		flags: []string{"--accept=volume/storage"}, gain: adopt.FailOver, rollsBack: true,
 		upgrade: handsOver, deadMachine: failsOver,
 	},
+	relayChart("helm"), relayChart("helm4"), ledgerChart("helm"), ledgerChart("helm4"),
 }
+
+// relayChart and ledgerChart are workers that fix one replica, and have no value for the strategy.
+func relayChart(helm string) chart {
+	return chart{
+		name: "relay", helm: helm, claim: "ReadWriteMany",
+		gain: adopt.FailOver, onlySteps: true,
+		upgrade: handsOver, deadMachine: workerFailsOver,
+	}
+}
+
+func ledgerChart(helm string) chart {
+	return chart{
+		name: "ledger", kind: "StatefulSet", helm: helm,
+		flags: []string{"--accept=volume/journal"}, gain: adopt.FailOver, onlySteps: true,
+		upgrade: handsOver, deadMachine: workerFailsOver,
+	}
+}
+
+func (c chart) rowName() string { return "chart-" + c.name + "-" + c.helm }
 
 // outage is the least time for which the machine stays dead. Kubernetes notices after 40 s.
 const outage = 50 * time.Second
@@ -103,7 +129,7 @@ func runCharts(t *testing.T, cluster testCluster) {
 		all.Go(func() {
 			defer seats[n].death.leave()
 			defer seats[n].revival.leave()
-			t.Run("chart-"+c.name, func(t *testing.T) { c.run(t, cluster, seats[n]) })
+			t.Run(c.rowName(), func(t *testing.T) { c.run(t, cluster, seats[n]) })
 		})
 	}
 	if all.Wait(); died > 0 {
@@ -152,16 +178,19 @@ func (c chart) run(t *testing.T, cluster testCluster, machine machineSeats) {
 	}{
 		{name: "adoption", limits: restartsOnce, do: (*helmRelease).adopt},
 		{name: "helm upgrade", limits: c.upgrade, do: (*helmRelease).newVersion},
+		{name: "helm rollback", limits: c.upgrade, do: (*helmRelease).lastVersion},
 		{
 			name: "dead machine", limits: c.deadMachine, prepare: (*helmRelease).workOnDoomedNode,
 			do: func(r *helmRelease) { r.machineDies(machine) },
 		},
 		{name: "way back", limits: restartsOnce, do: (*helmRelease).goBack},
 	}
-	row{name: "chart-" + c.name}.onBothSides(t, cluster, func(s *side) {
+	row{name: c.rowName()}.onBothSides(t, cluster, func(s *side) {
 		r := install(s, c)
 		var keptData func(*side)
-		s.row.client, keptData = c.user()
+		if c.user != nil {
+			s.row.client, keptData = c.user()
+		}
 		defer s.startClient()()
 		for n := range events {
 			e := &events[n]
@@ -180,10 +209,13 @@ func (c chart) run(t *testing.T, cluster testCluster, machine machineSeats) {
 				t.Errorf("%s: %s", e.name, fault)
 			}
 		}
+		if rollingWorker := c.user == nil && c.kind == ""; rollingWorker && events[0].got.control.overlap == 0 {
+			t.Error("the rolling update of the control had no two writers, so the journal proves nothing")
+		}
 	})
 }
 
-// observe causes an event, and returns what the clients got until both sides worked again.
+// observe causes an event, and returns the work until both sides worked again.
 func (r *helmRelease) observe(event string, do func(*helmRelease)) result {
 	r.Expect(r.worksWithin(timeout)).To(BeTrue(), "%s: the app does not work before the event", event)
 	r.meet()
@@ -191,10 +223,17 @@ func (r *helmRelease) observe(event string, do func(*helmRelease)) result {
 	do(r)
 	r.Expect(r.worksWithin(timeout)).To(BeTrue(), "%s: the app does not work after the event", event)
 	r.meet()
-	got := summarize(r.requests.all(), nil, r.began, boottime.Now())
-	r.t.Logf("%s, from %s: %d of %d requests failed, %s without work",
-		event, wallTime(r.began), got.failed, got.requests, seconds(got.idle))
+	got := summarize(r.requests.all(), r.workersNotes(), r.began, boottime.Now())
+	r.t.Logf("%s, from %s: %v", event, wallTime(r.began), got)
 	return got
+}
+
+// workersNotes leaves out the notes of a server, which only its clients may judge.
+func (r *helmRelease) workersNotes() []note {
+	if r.chart.user != nil {
+		return nil
+	}
+	return r.journal.read(r)
 }
 
 func (l limits) faults(got comparison) []string {
@@ -220,13 +259,17 @@ func (r *helmRelease) workOnDoomedNode() {
 // machineDies keeps the machine dead until each app that should survive it works again. The
 // machine's Pods still run, and still reach their volumes.
 func (r *helmRelease) machineDies(machine machineSeats) {
+	before := r.workersNotes()
 	machine.death.pass(r.side)
 	died := boottime.Now()
 	if r.withPodlease && r.chart.deadMachine.backWithin > 0 {
 		r.Expect(r.worksWithin(timeout)).To(BeTrue(), "the app does not work while the machine is dead")
 	}
 	machine.revival.pass(r.side)
-	if !r.withPodlease {
+	switch after := r.workersNotes(); {
+	case r.chart.user == nil && r.withPodlease:
+		r.Expect(after[len(after)-1].writer).NotTo(Equal(before[len(before)-1].writer), "no standby has taken over")
+	case r.chart.user != nil && !r.withPodlease:
 		r.Expect(summarize(r.requests.all(), nil, died, boottime.Now()).idle).
 			To(BeNumerically(">", outage-steady), "the control has survived the machine, so the event proves nothing")
 	}

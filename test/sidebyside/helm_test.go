@@ -1,11 +1,11 @@
 package sidebyside_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,15 +23,17 @@ import (
 type helmRelease struct {
 	*side
 	chart chart
-	// values is a JSON object, without the chart's valuesKey.
-	values, firstValues []byte
-	firstSettings       string
-	plan                adopt.Plan
+	// dir has the user's own values, and the file with those of adopt.
+	dir           string
+	firstSettings string
+	plan          adopt.Plan
 }
 
+const ownValues = "values.yaml"
+
 func install(s *side, c chart) *helmRelease {
-	r := &helmRelease{side: s, chart: c, values: []byte("{}")}
-	s.workload.Kind, s.workload.Metadata.Name = "Deployment", c.name
+	r := &helmRelease{side: s, chart: c, dir: s.t.TempDir()}
+	s.workload.Kind, s.workload.Metadata.Name = cmp.Or(c.kind, "Deployment"), c.name
 	s.workload.Spec.Template.Metadata.Labels = map[string]string{"app": c.name}
 	s.run(clusterScript, "build", c.helm)
 	r.provideVolume()
@@ -42,10 +44,14 @@ func install(s *side, c chart) *helmRelease {
 			nodeTerm("In", doomedNode))
 	}
 	r.set("podAnnotations: {podlease.io/forward-cpu: 60m}") // so that a node with two cores has room for all Pods
+	r.set("journal: %s", r.journal.dir)
+	r.merge(adopt.ValuesFile, []byte("{}"))
 	r.upgrade("--install")
 	r.rolledOut()
-	r.findService()
-	r.firstValues, r.firstSettings = r.values, r.settings()
+	if c.user != nil {
+		r.findService()
+	}
+	r.firstSettings = r.settings()
 	return r
 }
 
@@ -72,41 +78,51 @@ spec: {claimRef: {namespace: %[1]s, name: data}, accessModes: [%s], capacity: {s
 	r.Expect(err).NotTo(HaveOccurred())
 }
 
-// set merges YAML into the values.
+// set merges YAML into the user's own values.
 func (r *helmRelease) set(format string, args ...any) {
 	patch, err := yaml.YAMLToJSON(fmt.Appendf(nil, format, args...))
 	r.Expect(err).NotTo(HaveOccurred())
-	r.values, err = jsonpatch.MergePatch(r.values, patch)
-	r.Expect(err).NotTo(HaveOccurred())
+	r.merge(ownValues, patch)
 }
 
-func (r *helmRelease) valuesFile() string {
-	text, file := r.values, filepath.Join(r.t.TempDir(), "values.json")
+// merge merges JSON into a file of values, below the chart's valuesKey.
+func (r *helmRelease) merge(name string, patch []byte) {
 	if r.chart.valuesKey != "" {
-		text = fmt.Appendf(nil, "{%q: %s}", r.chart.valuesKey, text)
+		patch = fmt.Appendf(nil, "{%q: %s}", r.chart.valuesKey, patch)
 	}
-	r.Expect(os.WriteFile(file, text, 0o600)).To(Succeed())
-	return file
+	file := filepath.Join(r.dir, name)
+	values, err := os.ReadFile(file)
+	if os.IsNotExist(err) {
+		values, err = []byte("{}"), nil
+	}
+	r.Expect(err).NotTo(HaveOccurred())
+	values, err = jsonpatch.MergePatch(values, patch)
+	r.Expect(err).NotTo(HaveOccurred())
+	r.Expect(os.WriteFile(file, values, 0o600)).To(Succeed())
 }
-
-func (r *helmRelease) folder() string { return "./testdata/charts/" + r.chart.name }
 
 func (r *helmRelease) upgrade(flags ...string) {
-	r.run(r.chart.helm, slices.Concat([]string{"upgrade", r.chart.name, r.folder(), "--namespace", r.namespace,
-		"--values", r.valuesFile(), fmt.Sprint("--timeout=", timeout)}, flags)...)
+	r.shell(fmt.Sprintf(`helm upgrade %s "$CHART" --namespace %s -f "$VALUES" -f %s --timeout=%v %s`,
+		r.chart.name, r.namespace, adopt.ValuesFile, timeout, strings.Join(flags, " ")))
 }
 
-// settings returns the fields of the Deployment that adopt may change.
+func (r *helmRelease) rollback(args ...string) {
+	r.run(r.chart.helm, slices.Concat([]string{"rollback", r.chart.name, "--namespace", r.namespace}, args)...)
+}
+
+// settings returns the fields of the workload that adopt may change.
 func (r *helmRelease) settings() string {
 	return r.kubectl("get", r.workload.String(), "--output=jsonpath={.spec['replicas','strategy','minReadySeconds']} "+
 		"{.spec.template.metadata.annotations} {.spec.template.spec['affinity','topologySpreadConstraints']}")
 }
 
-// shell runs a line that adopt has printed. The stop signal keeps adopt from asking a registry.
+// shell runs a line as adopt prints it, in the folder of the values.
 func (r *helmRelease) shell(line string) string {
-	return r.run("timeout", strconv.Itoa(int(timeout.Seconds())), "sh", "-c", fmt.Sprintf(
-		`helm() { command %s "$@"; }; podlease() { %s --stop-signal=TERM "$@"; }; %s`,
-		r.chart.helm, r.cluster.tool+" adopt", strings.ReplaceAll(line, "podlease adopt", "podlease")))
+	folder, err := filepath.Abs("testdata/charts/" + r.chart.name)
+	r.Expect(err).NotTo(HaveOccurred())
+	return r.run("env", "--chdir="+r.dir, "CHART="+folder, "VERSION=", "VALUES="+ownValues,
+		"timeout", strconv.Itoa(int(timeout.Seconds())), "sh", "-c",
+		fmt.Sprintf(`helm() { command %s "$@"; }; podlease() { %s "$@"; }; %s`, r.chart.helm, r.cluster.tool, line))
 }
 
 // adopt follows the steps. The control gets an annotation that means nothing.
@@ -117,119 +133,81 @@ func (r *helmRelease) adopt() {
 		r.replaced()
 		return
 	}
-	printed := r.shell(fmt.Sprintf("podlease adopt %s --namespace %s --output json %s",
+	// The stop signal keeps adopt from asking a registry.
+	printed := r.shell(fmt.Sprintf("podlease adopt %s --namespace %s --output json --stop-signal=TERM %s",
 		r.workload, r.namespace, strings.Join(r.chart.flags, " ")))
 	r.Expect(json.Unmarshal([]byte(printed), &r.plan)).To(Succeed())
 	r.Expect(r.plan.Gain).To(Equal(r.chart.gain), printed)
-	if r.chart.tolerates {
-		r.Expect(r.plan.Warnings).To(ContainElement(ContainSubstring("tolerationSeconds: 10")))
-		const short = "operator: Exists, effect: NoExecute, tolerationSeconds: 10"
-		r.set("tolerations: [{key: node.kubernetes.io/unreachable, %s}, {key: node.kubernetes.io/not-ready, %[1]s}]", short)
-	}
+	check := r.plan.Steps[0].Commands[0]
+	r.shell("! " + check) // it must fail without the annotations
 	for _, step := range r.plan.Steps {
 		r.Expect(step.Commands).NotTo(BeEmpty(), "the user must do a step by hand: %s", step.Text)
+		r.follow(step)
+	}
+	if !r.chart.onlySteps {
+		for _, step := range r.plan.Optional {
+			r.follow(step)
+		}
+		r.upgrade()
+	}
+	r.replaced()
+}
+
+func (r *helmRelease) follow(step adopt.Step) {
+	if step.Values != nil {
+		values, err := json.Marshal(step.Values)
+		r.Expect(err).NotTo(HaveOccurred())
+		r.merge(adopt.ValuesFile, values)
+	}
+	for _, command := range step.Commands {
+		r.shell(command)
+	}
+}
+
+func (r *helmRelease) newVersion() {
+	r.keepsItsPods(func() {
+		r.set("version: 2")
+		r.upgrade("--wait")
+	})
+}
+
+func (r *helmRelease) lastVersion() {
+	r.keepsItsPods(func() {
+		r.set("version: 1")
+		r.rollback("--wait")
+	})
+}
+
+// keepsItsPods expects that a change replaces all Pods by as many new ones.
+func (r *helmRelease) keepsItsPods(change func()) {
+	before := r.podFields(".metadata.uid")
+	change()
+	r.replaced()
+	r.Expect(r.podFields(".metadata.uid")).To(And(HaveLen(len(before)), HaveEach(Not(BeElementOf(before)))))
+}
+
+// goBack returns to the first settings. The control needs only Helm for that.
+func (r *helmRelease) goBack() {
+	if !r.withPodlease {
+		r.rollback("1")
+	}
+	for _, step := range r.plan.WayBack {
 		for _, command := range step.Commands {
-			if slices.Contains(strings.Fields(command), "patch") {
-				r.upgradeInsteadOf(command, step.Helm)
+			if r.chart.rollsBack && strings.HasPrefix(command, "helm upgrade") {
+				r.rollback("1")
 			} else {
 				r.shell(command)
 			}
 		}
 	}
 	r.replaced()
-}
-
-var (
-	workloadPatch = regexp.MustCompile(` patch deployment/\S+ --type=merge -p '(.*)'$`)
-	renderCheck   = regexp.MustCompile("`(helm template .*)` says \"(.*?)\"")
-	helm4Flag     = regexp.MustCompile(`Helm 4 (--[a-z=-]+)`)
-)
-
-// upgradeInsteadOf makes a patch a change of the values, and follows the step's note for Helm.
-func (r *helmRelease) upgradeInsteadOf(command, note string) {
-	check := renderCheck.FindStringSubmatch(note)
-	rendered := func() string {
-		line := strings.NewReplacer("CHART", r.folder(), "VALUES", r.valuesFile()).Replace(check[1])
-		return strings.Join(strings.Fields(r.shell(line)), " ")
-	}
-	if check != nil {
-		r.Expect(rendered()).NotTo(ContainSubstring(check[2]), "the check passes without the annotations")
-	}
-	r.set("%s", r.valuesFor(command))
-	if check != nil {
-		r.Expect(rendered()).To(ContainSubstring(check[2]))
-	}
-	r.upgrade(r.flagsIn(note)...)
-}
-
-func (r *helmRelease) flagsIn(note string) []string {
-	if found := helm4Flag.FindStringSubmatch(note); found != nil && r.chart.helm == "helm4" {
-		return found[1:]
-	}
-	return nil
-}
-
-// valuesFor fails for a field that has no value in the charts.
-func (r *helmRelease) valuesFor(command string) []byte {
-	const noValue = "the chart has no value for "
-	found := workloadPatch.FindStringSubmatch(command)
-	r.Expect(found).NotTo(BeNil(), noValue+command)
-	var patch struct {
-		Spec struct {
-			Replicas, Strategy, MinReadySeconds json.RawMessage
-			Template                            struct {
-				Metadata struct{ Annotations json.RawMessage }
-				Spec     struct{ Affinity, TopologySpreadConstraints json.RawMessage }
-			}
-		}
-	}
-	decoder := json.NewDecoder(strings.NewReader(found[1]))
-	decoder.DisallowUnknownFields()
-	r.Expect(decoder.Decode(&patch)).To(Succeed(), noValue+command)
-	spec, pod := patch.Spec, patch.Spec.Template
-	var values []byte
-	for key, value := range map[string]json.RawMessage{
-		"replicaCount": spec.Replicas, "strategy": spec.Strategy, "minReadySeconds": spec.MinReadySeconds,
-		"podAnnotations": pod.Metadata.Annotations, "affinity": pod.Spec.Affinity,
-		"topologySpreadConstraints": pod.Spec.TopologySpreadConstraints,
-	} {
-		if value != nil {
-			values = fmt.Appendf(values, "%s: %s\n", key, value)
-		}
-	}
-	return values
-}
-
-func (r *helmRelease) newVersion() {
-	r.set("version: 2")
-	r.upgrade("--wait")
-	r.replaced()
-}
-
-// goBack returns to the first revision. The control needs only Helm for that.
-func (r *helmRelease) goBack() {
-	var flags []string
-	for _, step := range r.plan.WayBack {
-		for _, command := range step.Commands {
-			r.shell(command)
-		}
-		flags = r.flagsIn(step.Text)
-	}
-	if r.withPodlease {
-		r.Expect(r.settings()).To(Equal(r.firstSettings), "after the commands of the way back")
-	}
-	if r.values = r.firstValues; r.chart.rollsBack {
-		r.run(r.chart.helm, "rollback", r.chart.name, "1", "--namespace", r.namespace)
-	} else {
-		r.upgrade(flags...)
-	}
-	r.replaced()
 	r.Expect(r.settings()).To(Equal(r.firstSettings))
 	r.Expect(r.kubectl("get", "pods", "--output=jsonpath={..labels}{..image}")).NotTo(ContainSubstring("podlease"))
 }
 
-// scaleToZero fails if Helm may no longer change a field that the way back has patched.
+// scaleToZero fails if Helm may no longer change the replicas after the way back.
 func (r *helmRelease) scaleToZero() {
+	r.Expect(os.WriteFile(filepath.Join(r.dir, adopt.ValuesFile), nil, 0o600)).To(Succeed())
 	r.set("replicaCount: 0")
 	r.upgrade()
 }

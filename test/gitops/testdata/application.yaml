@@ -16,6 +16,7 @@ spec:
       {{- with .ReleaseName}}
       releaseName: {{.}}
       {{- end}}
+      valueFiles: [{{range .ValueFiles}}{{.}}, {{end}}]
       parameters:
       {{- range $name, $value := .Values}}
       - {name: "{{$name}}", value: "{{$value}}"}

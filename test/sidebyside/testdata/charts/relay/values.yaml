@@ -1,0 +1,2 @@
+version: 1
+image: localhost/debian-apps:1
