@@ -63,6 +63,7 @@ func runStories(t *testing.T, helm string) {
 		"failurePolicy=Ignore turns the refusal off":                               followsFailurePolicy,
 		"an upgrade can turn the kept policies off":                                turnsPoliciesOff,
 		"the refusal survives a rollback":                                          survivesRollback,
+		"a rollback removes the webhook for standbys":                              removesStandbysWebhook,
 		"an upgrade reuses the values of the first release":                        reusesFirstValues,
 		"a parent chart cannot create a Pod before the webhook":                    guardsParent,
 		"a parent chart cannot create a Pod whose mode an old webhook ignores":     guardsModesOfParent,
