@@ -15,7 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
-const versionAbout = `Prints the version and the commit of this program, and the Go release and platform it was built for.
+const versionAbout = `Prints the version, the commit, the Go release and the platform of this program.
 
 If the kubeconfig names a cluster, further lines have the versions of the controller and the sidecars
 there, with the number of Pods. For that, you need permission to list Pods, and for their commits to

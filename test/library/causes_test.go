@@ -76,7 +76,8 @@ var obstacles = map[string]struct {
 		}), tolerant)
 	}, redlock.NoQuorum, []string{"NOAUTH", "does not run OnConnect", "redis.Options"}},
 	"a server that answers probes, but is out of memory": {func(t *testing.T) *redlock.Locker {
-		return open(t, redistest.Cluster(t, 1, redistest.WithConfig("maxmemory 1")), redlock.Options{Quarantine: redislock.Off})
+		full := redistest.Cluster(t, 1, redistest.WithConfig("maxmemory 1"))
+		return open(t, full, redlock.Options{Quarantine: redislock.Off})
 	}, redlock.NoQuorum, []string{"OOM", "raise it or remove data"}},
 	"a new server": {func(t *testing.T) *redlock.Locker {
 		return open(t, redistest.Cluster(t, 1), redlock.Options{Quarantine: time.Hour})
@@ -243,7 +244,8 @@ func TestALeaseOutlastsTheTokensOfAStreamingProvider(t *testing.T) {
 	server := redistest.Start(t, redistest.WithUser("first", "token", redistest.MinimalRights),
 		redistest.WithUser("second", "token", redistest.MinimalRights))
 	provider := &renewingProvider{user: "first"}
-	locker := openClients(t, clientsOf(redis.Options{Addr: server.Addr(), StreamingCredentialsProvider: provider}), tolerant)
+	clients := clientsOf(redis.Options{Addr: server.Addr(), StreamingCredentialsProvider: provider})
+	locker := openClients(t, clients, tolerant)
 	err := locker.Do(t.Context(), "job", func(ctx context.Context, lease *redlock.Lease) error {
 		provider.renew("second")
 		if err := server.Client().ACLDelUser(ctx, "first").Err(); err != nil { // closes its connections

@@ -344,7 +344,8 @@ func (e *examination) clock(ctx context.Context, first reply) {
 // checkSet runs the checks that need all nodes.
 func (d *Diagnosis) checkSet(lease Lease) {
 	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.forbidden }) {
-		d.check("number", NotChecked, "the user lacks the rights for the checks", "fix the errors above, and run doctor again")
+		d.check("number", NotChecked, "the user lacks the rights for the checks",
+			"fix the errors above, and run doctor again")
 		return
 	}
 	d.number()

@@ -120,9 +120,10 @@ var table = []Key{
 		Values:  []string{annotations.None, annotations.OnLossRestart, annotations.OnLossExit, annotations.OnLossExec},
 	},
 	{
-		Name: annotations.OnIneligible, Author: User, Builtin: annotations.OnIneligibleExit, Variable: "PODLEASE_ON_INELIGIBLE",
-		Meaning: "What a new sidecar does if too many Redis nodes are ineligible. An exit keeps the app from starting.",
-		Values:  []string{annotations.OnIneligibleExit, annotations.OnIneligibleWait},
+		Name: annotations.OnIneligible, Author: User, Builtin: annotations.OnIneligibleExit,
+		Variable: "PODLEASE_ON_INELIGIBLE",
+		Meaning:  "What a new sidecar does if too many Redis nodes are ineligible. An exit keeps the app from starting.",
+		Values:   []string{annotations.OnIneligibleExit, annotations.OnIneligibleWait},
 	},
 	{
 		Name: annotations.OnDelete, Author: User, Builtin: annotations.Auto,
