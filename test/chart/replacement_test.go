@@ -59,4 +59,14 @@ func outlastsDNSCache(i installation) {
 		config := i.kubectl("get", "configmap/podlease-controller", "--output=jsonpath={.data.config\\.yaml}")
 		i.Expect(slices.Contains(config, "cpu:")).To(Equal(values == "--reuse-values"), "sidecar.cpu with %s", values)
 	}
+
+	// Both delays together would take three Pods beyond the five minutes for which Helm waits.
+	readyAfterChange := func(note, currentRevision string) int32 {
+		i.kubectl("patch", "statefulset/podlease-redis-default", "--subresource=status",
+			`--patch={"status":{"updateRevision":"new","currentRevision":"`+currentRevision+`"}}`)
+		i.install(chart, "--set=quorumDefaults.deploy.podAnnotations.note="+note)
+		return i.redisSet().Spec.Template.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds
+	}
+	i.Expect(readyAfterChange("a", "old")).To(BeEquivalentTo(redisCounted), "a change while released Pods run")
+	i.Expect(readyAfterChange("b", "new")).To(BeEquivalentTo(45), "a later change")
 }

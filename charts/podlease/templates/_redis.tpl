@@ -24,8 +24,8 @@ deletes it when the new Pod is Ready (readyAfter), and it then keeps serving for
 So a first installation, which waits only for Ready, does not wait for DNS.
 
 If the running Pods stop sooner, as those of earlier releases do, the new Pods become Ready only after
-the whole time. They keep that setting, because another change would restart them. Argo CD hides the
-running Pods from the chart, so it always gets that setting.
+the whole time. Going back would restart them, so that waits until other values do: the result's
+annotations record these values. Argo CD hides the running Pods, so there they may always stop sooner.
 */}}
 {{- define "podlease.redisTimes" -}}
 {{- $root := index . 0 -}}
@@ -34,18 +34,22 @@ running Pods from the chart, so it always gets that setting.
 {{- $counted := add $quarantine 39 -}}
 {{- $readyAfter := max $q.deploy.minReadySeconds (add $quarantine 4) -}}
 {{- $stopAfter := max 0 (sub $counted $readyAfter) -}}
-{{- $mayStopSooner := and ($root.Capabilities.APIVersions.Has "apps/v1/StatefulSet") (not (lookup "v1" "Namespace" "" "default")) -}}
-{{- range lookup "apps/v1" "StatefulSet" $root.Release.Namespace $q.redis | dig "spec" "template" "spec" "containers" list -}}
-{{- if eq .name "redis" -}}
-{{- $stopsAfter := dig "lifecycle" "preStop" "sleep" "seconds" 0 . | int -}}
-{{- $hasSetting := eq (dig "readinessProbe" "initialDelaySeconds" 0 . | int) $counted -}}
-{{- $mayStopSooner = or (lt $stopsAfter $stopAfter) $hasSetting -}}
+{{- $values := omit $q.deploy "keep" "spread" "replicas" | toJson | sha256sum -}}
+{{- $readyLate := and ($root.Capabilities.APIVersions.Has "apps/v1/StatefulSet") (not (lookup "v1" "Namespace" "" "default")) -}}
+{{- with lookup "apps/v1" "StatefulSet" $root.Release.Namespace $q.redis -}}
+{{- $running := 0 -}}
+{{- range .spec.template.spec.containers -}}
+{{- $running = max $running (dig "lifecycle" "preStop" "sleep" "seconds" 0 .) -}}
 {{- end -}}
+{{- $recorded := dig "metadata" "annotations" "checksum/ready-late" "" . -}}
+{{- $updating := ne (dig "status" "currentRevision" "" .) (dig "status" "updateRevision" "" .) -}}
+{{- $readyLate = or (lt $running $stopAfter) (eq $recorded $values) (and $recorded $updating) -}}
 {{- end -}}
-{{- if $mayStopSooner -}}
-{{- $readyAfter = max $readyAfter $counted -}}
+{{- $times := dict "readyAfter" $readyAfter "stopAfter" $stopAfter "annotations" dict -}}
+{{- if and $readyLate $stopAfter -}}
+{{- $times = merge (dict "readyAfter" $counted "annotations" (dict "checksum/ready-late" $values)) $times -}}
 {{- end -}}
-{{ dict "readyAfter" $readyAfter "stopAfter" $stopAfter | toJson }}
+{{ toJson $times }}
 {{- end -}}
 
 {{- define "podlease.quarantine" -}}

@@ -41,7 +41,7 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "podlease.componentLabels" (list $ $component) | nindent 4 }}
-  {{- include "podlease.annotationsWithPods" (list $ $keep (dict "podlease.io/spread" (toString $q.deploy.spread))) }}
+  {{- include "podlease.annotationsWithPods" (list $ $keep $times.annotations (dict "podlease.io/spread" (toString $q.deploy.spread))) }}
 spec:
   serviceName: {{ $q.redis }}
   replicas: {{ $q.deploy.replicas }}

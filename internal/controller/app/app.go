@@ -153,12 +153,13 @@ func newScheme() *runtime.Scheme {
 
 func (a *app) newManager() error {
 	a.keeper = a.newKeeper()
+	discovered := func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return a.live.RESTMapper(), nil }
 	var err error
 	a.manager, err = ctrl.NewManager(a.rest, ctrl.Options{
 		Scheme:                  a.scheme,
 		Logger:                  a.log,
 		Cache:                   a.cacheOptions(),
-		MapperProvider:          func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return a.live.RESTMapper(), nil },
+		MapperProvider:          discovered,
 		Metrics:                 server.Options{BindAddress: "0"},                     // see addServers
 		Controller:              ctrlconfig.Controller{SkipNameValidation: new(true)}, // each term repeats the names
 		GracefulShutdownTimeout: new(shutdownTimeout),

@@ -74,7 +74,8 @@ func requesting(cpu, node string) corev1.PodSpec {
 
 // run adds a Pod of another workload.
 func (w *world) run(cpu, node string) *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("other-", len(w.others))}, Spec: requesting(cpu, node)}
+	name := fmt.Sprint("other-", len(w.others))
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: requesting(cpu, node)}
 	w.others = append(w.others, pod)
 	return pod
 }
