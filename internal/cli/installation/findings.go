@@ -92,7 +92,7 @@ func (e *examination) review(w cluster.Workload, facts review.Cluster) []podplan
 	lacksPods := pods < w.WantedPods || w.Failure != ""
 	meta := podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
 	typos := podsettings.Unknown(meta, facts.Installation())
-	findings := append(review.CheckOffline(w.Workload, facts).Findings, w.MissingStandby()...)
+	findings := slices.Concat(review.CheckOffline(w.Workload, facts).Findings, w.MissingStandby())
 	for _, f := range findings {
 		if f.Kind == podplan.LeaseNotObeyed { // the check unobeyed also knows whether the app asks
 			continue

@@ -12,7 +12,7 @@ import (
 
 func TestValueOfTheChartIsALimitOnlyForItsContainers(t *testing.T) {
 	s := settings()
-	s.Installation.Defaults = map[string]string{annotations.CPU: "100m"}
+	s.Defaults = map[string]string{annotations.CPU: "100m"}
 	limits := map[string]string{}
 	for _, c := range injection.Inject(server("on-loss", "exec"), request, s).Pod.Spec.InitContainers {
 		limits[c.Name] = c.Resources.Limits.Cpu().String()

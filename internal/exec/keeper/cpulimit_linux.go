@@ -62,8 +62,8 @@ func hasQuota(root fs.FS, mount, group, file string) bool {
 func setSlices(slice time.Duration) {
 	for _, thread := range numbersIn("/proc/self/task") {
 		if attr, err := unix.SchedGetAttr(thread, 0); err == nil && attr.Policy == unix.SCHED_NORMAL {
-			attr.Runtime = uint64(slice.Nanoseconds()) //nolint:gosec // not negative
-			_ = unix.SchedSetAttr(thread, attr, 0)     // a sandbox may refuse it
+			attr.Runtime = uint64(slice.Nanoseconds())
+			_ = unix.SchedSetAttr(thread, attr, 0) // a sandbox may refuse it
 		}
 	}
 }

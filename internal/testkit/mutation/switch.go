@@ -1,6 +1,7 @@
 package mutation
 
 import (
+	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // Variable is the environment variable that selects a mutant of OverlayAll.
@@ -54,7 +54,7 @@ func selectable(name string, e Edit) (_ Edit, pkg string, _ error) {
 	if err != nil {
 		return Edit{}, "", err
 	}
-	offset, at := files.File(file.Pos()).Offset, strings.Index(string(text), e.Old)
+	offset, at := files.File(file.Pos()).Offset, bytes.Index(text, []byte(e.Old))
 	for _, d := range file.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if !ok || at < offset(f.Pos()) || at+len(e.New) > offset(f.End()) {

@@ -58,7 +58,7 @@ func distribute(t *testing.T, program string, processes int) {
 	})
 	args = slices.Concat(args, []string{self, "--", "-test.run=^" + t.Name() + "$"}, ownFlags)
 
-	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd := exec.CommandContext(t.Context(), program, args...) //nolint:gosec // the developer gives these flags
 	cmd.Env = append(os.Environ(), ginkgoVariable+"=", folderVariable+"="+folder)
 	runner, err := child.Start(cmd)
 	g.Expect(err).NotTo(gomega.HaveOccurred())
