@@ -45,8 +45,7 @@ func (e *exitRequests) noteSignal(s receivedSignal) {
 }
 
 // noteReply records what a reply says about the Pod. The hook and the kubelet's signal come in any
-// order, so a recent signal counts too. Outside a container, that needs a certain deletion: there, a
-// signal before a drain is not the kubelet's.
+// order, so a recent signal counts too.
 func (e *exitRequests) noteReply(now time.Duration, a Reply) {
 	if a.Err != nil || a.FromStream && a.Ending.Deletion < e.deletion { // an event may be old
 		return
@@ -55,18 +54,26 @@ func (e *exitRequests) noteReply(now time.Duration, a Reply) {
 	switch {
 	case !e.podEnds():
 		e.guessed = receivedSignal{}
-	case now < e.last.at+hookLag && (e.inContainer || e.deletion == election.DeletionCertain):
+	case now < e.last.at+hookLag:
 		e.guess(e.last)
 	}
 }
 
+// guess takes a signal for the kubelet's. SIGHUP needs a certain deletion, because it is usually a reload.
 func (e *exitRequests) guess(s receivedSignal) {
+	if s.number == syscall.SIGHUP && e.deletion != election.DeletionCertain {
+		return
+	}
 	if !e.asksToExit(e.guessed.number) {
 		e.guessed = s
 	}
 }
 
-func (e *exitRequests) podEnds() bool { return e.deletion >= election.DeletionLikely }
+// podEnds reports whether the kubelet may be stopping this container. Outside a container, a drain
+// is the order of a person or a script.
+func (e *exitRequests) podEnds() bool {
+	return e.deletion == election.DeletionCertain || e.deletion == election.DeletionLikely && e.inContainer
+}
 
 // asked reports whether a signal has asked the command to exit.
 func (e *exitRequests) asked() bool { return e.certain.number != 0 || e.asksToExit(e.guessed.number) }

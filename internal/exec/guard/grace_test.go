@@ -152,24 +152,27 @@ func TestAStandbyEndsWithItsPodAndSurvivesAReload(t *testing.T) {
 func TestASignalAroundADrainEndsAStandbyAsFarAsTheDeletionIsSure(t *testing.T) {
 	for _, c := range []struct {
 		deletion           election.Deletion
+		signal             syscall.Signal
 		inPod, signalFirst bool
 		ends               bool
 	}{
-		{election.DeletionPossible, true, false, false},
-		{election.DeletionPossible, true, true, false},
-		{election.DeletionLikely, true, true, true},
-		{election.DeletionLikely, false, false, true},
-		{election.DeletionLikely, false, true, false},
-		{election.DeletionCertain, false, true, true},
+		{election.DeletionPossible, syscall.SIGWINCH, true, false, false},
+		{election.DeletionPossible, syscall.SIGWINCH, true, true, false},
+		{election.DeletionLikely, syscall.SIGWINCH, true, true, true},
+		{election.DeletionLikely, syscall.SIGWINCH, true, false, true},
+		{election.DeletionLikely, syscall.SIGWINCH, false, false, false},
+		{election.DeletionLikely, syscall.SIGWINCH, false, true, false},
+		{election.DeletionLikely, syscall.SIGHUP, true, true, false},
+		{election.DeletionCertain, syscall.SIGWINCH, false, true, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newFixture(t, func(cfg *guard.Config) { cfg.InPod = c.inPod })
+			s := newFixture(t, func(cfg *guard.Config) { cfg.InPod, cfg.Init = c.inPod, c.inPod })
 			drain := guard.Reply{Ending: election.Ending{Deletion: c.deletion}}
 			if !c.signalFirst {
 				s.reply(drain)
 				s.reply(guard.Reply{FromStream: true}) // an old event takes nothing back
 			}
-			s.signals <- syscall.SIGWINCH
+			s.signals <- c.signal
 			advance(time.Second)
 			if c.signalFirst {
 				s.reply(drain)
