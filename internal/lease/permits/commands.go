@@ -48,6 +48,8 @@ type permit struct {
 	// term is the active term in the last reply for this start. termBefore is that of the start before,
 	// until the first reply.
 	term, termBefore string
+	// interrupted is set if any reply for this start has named no active term. The start then has no term.
+	interrupted bool
 }
 
 func (p permit) acts(now time.Duration) bool { return !p.stopped && now < p.until }
@@ -79,7 +81,11 @@ func (c *Commands) Replied(s Start, activeTerm string) (restart bool) {
 	}
 	p := &c.permits[i]
 	restart = activeTerm != "" && activeTerm == p.termBefore
-	p.term, p.termBefore = activeTerm, ""
+	p.termBefore, p.interrupted = "", p.interrupted || activeTerm == ""
+	p.term = activeTerm
+	if p.interrupted {
+		p.term = ""
+	}
 	return restart
 }
 

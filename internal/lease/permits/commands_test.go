@@ -63,6 +63,7 @@ func TestOnlyANewStartInAnUnbrokenTermIsARestart(t *testing.T) {
 	}{
 		"the permit has expired": {[]string{"term", "term"}, true},
 		"a drain and a resume":   {[]string{"term", ""}, false},
+		"a resume during a stop": {[]string{"term", "", "term"}, false},
 		"a new term":             {[]string{"earlier"}, false},
 	} {
 		c := permits.Commands{TTL: 10 * s}
