@@ -32,8 +32,8 @@ func Run(ctx context.Context, version string, args, env []string, stdout, stderr
 		_, err = fmt.Fprintln(stdout, build.Describe(program, version))
 	}
 	code := exit.Report(err, program, log)
-	isHook := len(args) > 0 && (isSubcommand(args[0]) || args[0] == awaitCommand)
-	if code == exit.Settings && !isHook && slices.Contains(env, exit.RestartsAppVariable+"=true") {
+	isSidecar := len(args) == 0 || strings.HasPrefix(args[0], "-") // hooks and people give a subcommand
+	if code == exit.Settings && isSidecar && slices.Contains(env, exit.RestartsAppVariable+"=true") {
 		keepErrorReadable(ctx, log)
 	}
 	return code

@@ -214,6 +214,7 @@ func TestWrongSettingsStayReadableUnderTheRestartRule(t *testing.T) {
 		"with the rule":       {[]string{"--lokc=a"}, rule, 30 * time.Second},
 		"without the rule":    {[]string{"--lokc=a"}, nil, 0},
 		"a hook in the Pod":   {[]string{"drain", "--lokc=a"}, rule, 0},
+		"a mistyped command":  {[]string{"lokc"}, rule, 0},
 		"the postStart await": {[]string{"await", "--lokc=a"}, rule, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -223,7 +224,7 @@ func TestWrongSettingsStayReadableUnderTheRestartRule(t *testing.T) {
 				if took := time.Since(start); code != exit.Settings || took != tt.want {
 					t.Errorf("exit code %d after %v, want 2 after %v", code, took, tt.want)
 				}
-				if !strings.Contains(stderr.text, "--lokc") || stderr.last.After(start) {
+				if !strings.Contains(stderr.text, "lokc") || stderr.last.After(start) {
 					t.Errorf("got %q after %v, want the error at once", stderr.text, stderr.last.Sub(start))
 				}
 			})
