@@ -3,6 +3,7 @@ package podstatus
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 )
@@ -15,6 +16,9 @@ const (
 	deletionLimit = 10 * time.Second
 	// countInterval is the wait between two questions. The Job controller needs about a second.
 	countInterval = 500 * time.Millisecond
+	// forbiddenTries outlasts an API server that loads its access rules. A missing right stays missing,
+	// and must not delay the end of each Pod for long.
+	forbiddenTries = 4
 )
 
 // deletion is the part of a Pod's metadata that describes its deletion.
@@ -37,6 +41,9 @@ func (p *Publisher) readDeletion(ctx context.Context) (deletion, error) {
 			return answer.Metadata.deletion, nil
 		}
 		retries.failed(state{}, err)
+		if retries.code == http.StatusForbidden && retries.failures >= forbiddenTries {
+			return deletion{}, err
+		}
 		select {
 		case <-ctx.Done():
 			return deletion{}, err

@@ -82,3 +82,17 @@ func TestAFailedRequestEndsNoQuestionAboutADeletion(t *testing.T) {
 		})
 	}
 }
+
+func TestAMissingRightDelaysThePodsEndByLessThanASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api, start := newFakeAPIServer(), time.Now()
+		api.setFault(refuse(403, "Forbidden", "no right"))
+		p, err := New(Config{API: api.client(t), Pod: ownPod, Log: logr.Discard()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := p.AwaitCount(t.Context()); err == nil || time.Since(start) >= time.Second {
+			t.Errorf("error %v after %v, want the refusal within a second", err, time.Since(start))
+		}
+	})
+}
