@@ -284,7 +284,7 @@ spec:
     spec: {containers: [{name: manager, image: %q, ports: [{name: webhook, containerPort: 9443}]}]}
 `
 
-func TestAdoptPrintsAChartsValuesOnceOnOnePage(t *testing.T) {
+func TestAdoptPrintsAChartsValuesOnOnePage(t *testing.T) {
 	host := startRegistry(t)
 	logIn(t, host, "secret")
 	image := push(t, host+"/operator", map[string]registryv1.Config{"": {Entrypoint: []string{"/manager"}}})
@@ -292,9 +292,14 @@ func TestAdoptPrintsAChartsValuesOnceOnOnePage(t *testing.T) {
 	worker := fmt.Sprintf(rendered, "operator", "", image)
 	for _, text := range []string{worker, worker + service} {
 		code, stdout, _ := podlease(t, nil, "adopt", "-f", writeFile(t, "chart.yaml", text))
-		if code != 0 || strings.Count(stdout, "\n") > 45 || strings.Contains(stdout, " patch ") ||
-			strings.Count(stdout, "podlease.io/mode") != 1 || strings.Count(stdout, `podlease.io/standbys: "1"`) != 1 {
-			t.Errorf("exit code %d, want 0, at most 45 lines, no patch, and each annotation once:\n%s", code, stdout)
+		if code != 0 || strings.Count(stdout, "\n") > 45 || strings.Contains(stdout, " patch ") {
+			t.Errorf("exit code %d, want 0, at most 45 lines, and no patch:\n%s", code, stdout)
+		}
+		// If a user appends the second block to the first, Helm reads only the second.
+		blocks := strings.Split(stdout, "podAnnotations:")[1:]
+		if len(blocks) != 2 || strings.Count(stdout, "podlease.io/mode") != 2 ||
+			strings.Contains(blocks[0], "podlease.io/standbys") || !strings.Contains(blocks[1], `podlease.io/standbys: "1"`) {
+			t.Errorf("want two blocks of values, both with the mode, and only the second with a standby:\n%s", stdout)
 		}
 	}
 }

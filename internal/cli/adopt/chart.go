@@ -101,16 +101,19 @@ func (p *planner) addStandbyToChart() {
 		p.Annotations[annotations.Standbys] = "1"
 		p.Patch = p.annotationPatch()
 		p.Steps = append(p.Steps,
-			p.standbyStep("For a standby, add this to "+ValuesFile+", and upgrade. The chart keeps saying one replica."))
+			p.standbyStep("For a standby, put this into "+ValuesFile+", and upgrade. The chart keeps saying one replica."))
 	}
 }
 
 // standbyStep is an upgrade of its own, because the webhook adds no Pod to a template whose app runs.
+// It has all annotations: of two blocks with one key in a file, Helm would read only the last.
 func (p *planner) standbyStep(text string) Step {
 	added := Tree{annotations.Standbys: "1"}
 	p.assume(p.workload(), nest("spec.template.metadata.annotations", added))
 	p.assume(p.workload(), nest("spec", Tree{"replicas": 2}))
-	return Step{Text: text, Values: Tree{AnnotationsValue: added}, Commands: []string{p.upgrade(), p.awaitUpdated(2)}}
+	all := maps.Clone(p.Annotations)
+	all[annotations.Standbys] = "1"
+	return Step{Text: text, Values: Tree{AnnotationsValue: all}, Commands: []string{p.upgrade(), p.awaitUpdated(2)}}
 }
 
 // standbyNeeds returns the changes without which a standby would not start, or would refuse clients.
