@@ -48,7 +48,7 @@ var (
 )
 
 func TestAdmission(t *testing.T) {
-	suite.Run(t, "Admission by a real API server", 3)
+	suite.Run(t, "Admission by a real API server", 2)
 }
 
 var _ = BeforeSuite(func(ctx SpecContext) {

@@ -34,7 +34,7 @@ var (
 var programs = flag.String("exec.programs", "", "test the programs in this folder instead of building them")
 
 func TestExec(t *testing.T) {
-	suite.Run(t, "Exec", 6)
+	suite.Run(t, "Exec", 5)
 }
 
 var _ = BeforeSuite(func(ctx SpecContext) {

@@ -33,7 +33,7 @@ var (
 )
 
 func TestForward(t *testing.T) {
-	suite.Run(t, "Forward", 5)
+	suite.Run(t, "Forward", 4)
 }
 
 var _ = BeforeSuite(func() {

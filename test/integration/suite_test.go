@@ -24,7 +24,7 @@ var (
 )
 
 func TestIntegration(t *testing.T) {
-	suite.Run(t, "Integration", 5)
+	suite.Run(t, "Integration", 3)
 }
 
 var _ = BeforeSuite(func() {

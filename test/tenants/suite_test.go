@@ -33,7 +33,7 @@ import (
 var sidecarProgram, tool sidecartest.Program
 
 func TestTenants(t *testing.T) {
-	suite.Run(t, "Tenants of one quorum", 3)
+	suite.Run(t, "Tenants of one quorum", 2)
 }
 
 var _ = BeforeSuite(func() {

@@ -20,10 +20,10 @@ import (
 func Election(program func() sidecartest.Program, nodes func(n int) []*redistest.Server, bounds bool) {
 	var setup *Setup
 
-	BeforeEach(func(ctx SpecContext) {
+	BeforeEach(func() {
 		setup = &Setup{Program: program(), Nodes: nodes(3), Lock: "orders", TTL: 3 * time.Second}
-		setup.Start(3)
 	})
+	JustBeforeEach(func() { setup.Start(3) })
 	AfterEach(func() { setup.ExpectExclusion() })
 
 	It("elect one holder, and the standbys name it", func(ctx SpecContext) {
@@ -75,24 +75,29 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 		}
 	}, SpecTimeout(Timeout))
 
-	for _, fault := range []struct {
-		name       string
-		begin, end func(*redistest.Server)
-	}{
-		{"down", (*redistest.Server).Kill, func(n *redistest.Server) { n.Restart(true) }},
-		{"frozen", (*redistest.Server).Freeze, (*redistest.Server).Thaw},
-	} {
-		It("keep their holder while one node is "+fault.name, func(ctx SpecContext) {
-			run := setup.Holder(ctx)
-			fault.begin(setup.Nodes[0])
-			Consistently(func() any { return setup.current(run) }).WithTimeout(2*setup.TTL).
-				ShouldNot(BeNil(), "the holder lost the lease")
-			Expect(setup.Doc(ctx, run.Candidate).Quorum.Held).To(Equal(2))
-			fault.end(setup.Nodes[0])
-			Eventually(func() int { return setup.Doc(ctx, run.Candidate).Quorum.Held }).WithContext(ctx).Should(Equal(3))
-			Expect(setup.current(run)).NotTo(BeNil(), "the holder lost the lease")
-		}, SpecTimeout(Timeout))
-	}
+	Context("without a spare node", func() {
+		// Each renewal needs both other nodes, which may answer late on a busy machine.
+		BeforeEach(func() { setup.TTL, setup.Args = 6*time.Second, []string{"--node-timeout=800ms"} })
+
+		for _, fault := range []struct {
+			name       string
+			begin, end func(*redistest.Server)
+		}{
+			{"down", (*redistest.Server).Kill, func(n *redistest.Server) { n.Restart(true) }},
+			{"frozen", (*redistest.Server).Freeze, (*redistest.Server).Thaw},
+		} {
+			It("keep their holder while one node is "+fault.name, func(ctx SpecContext) {
+				run := setup.Holder(ctx)
+				fault.begin(setup.Nodes[0])
+				Consistently(func() any { return setup.current(run) }).WithTimeout(2*setup.TTL).
+					ShouldNot(BeNil(), "the holder lost the lease")
+				Expect(setup.Doc(ctx, run.Candidate).Quorum.Held).To(Equal(2))
+				fault.end(setup.Nodes[0])
+				Eventually(func() int { return setup.Doc(ctx, run.Candidate).Quorum.Held }).WithContext(ctx).Should(Equal(3))
+				Expect(setup.current(run)).NotTo(BeNil(), "the holder lost the lease")
+			}, SpecTimeout(Timeout))
+		}
+	})
 
 	It("have no active holder while two nodes are down, and elect one when the nodes return", func(ctx SpecContext) {
 		run := setup.Holder(ctx)

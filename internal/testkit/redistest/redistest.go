@@ -174,7 +174,7 @@ func (s *Server) save() {
 	s.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	s.must("save the data of", s.client.Save(ctx).Err())
+	s.must("save the data of", s.client.WithTimeout(startTimeout).Save(ctx).Err())
 }
 
 func (s *Server) start() {

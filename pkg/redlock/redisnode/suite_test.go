@@ -19,7 +19,7 @@ import (
 const testTimeout = 20 * time.Second
 
 func TestNode(t *testing.T) {
-	suite.Run(t, "Redis node", 4)
+	suite.Run(t, "Redis node", 3)
 }
 
 var _ = BeforeSuite(func() {
