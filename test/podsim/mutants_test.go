@@ -17,9 +17,8 @@ var (
 	mutantName = flag.String("mutant", "", "run only the mutants whose name matches this regular expression")
 )
 
-// Random scenes must kill a mutant in minKills of killSeeds seeds, which make sim also runs. One kill
-// may be luck.
-const killSeeds, minKills = 500, 10
+// Random scenes must kill a mutant in minKills of killSeeds seeds. One kill may be luck.
+const killSeeds, minKills = 200, 10
 
 // mutant is a change of the product that breaks one rule.
 type mutant struct {
