@@ -77,7 +77,7 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 
 	Context("without a spare node", func() {
 		// Each renewal needs both other nodes, which may answer late on a busy machine.
-		BeforeEach(func() { setup.TTL, setup.Args = 6*time.Second, []string{"--node-timeout=800ms"} })
+		BeforeEach(func() { setup.TTL, setup.Args = 6*time.Second, []string{"--node-timeout=600ms"} })
 
 		for _, fault := range []struct {
 			name       string
