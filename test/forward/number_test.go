@@ -141,7 +141,7 @@ var _ = Describe("Python's socketserver at its own number", func() {
 
 		It("serves after one failed start, although clients keep coming", func(ctx context.Context) {
 			failStart()
-			Expect(first.Forwarder.Output()).To(ContainSubstring("SO_REUSEADDR"))
+			Eventually(first.Forwarder.Output).Should(ContainSubstring("SO_REUSEADDR"))
 			var clients sync.WaitGroup
 			defer clients.Wait()
 			ctx, stop := context.WithCancel(ctx)
