@@ -116,18 +116,20 @@ func (r *run) unplacedRedisPods() int {
 // expectRedisPodsKeepAPlace follows an uncordon. When all Redis Pods are Ready, podlease may move one
 // to the free machine. No operator touches them meanwhile, so only podlease can leave one Pending.
 func (r *run) expectRedisPodsKeepAPlace() {
-	const decides, moves = 20 * time.Second, 30 * time.Second
-	starting := func(p corev1.Pod) bool {
-		return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-			return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue
+	const decidesAndMoves = time.Minute
+	lacks := func(condition corev1.PodConditionType) bool {
+		return slices.ContainsFunc(r.view.Load().redis(), func(p corev1.Pod) bool {
+			return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+				return c.Type == condition && c.Status != corev1.ConditionTrue
+			})
 		})
 	}
-	r.Eventually(func() bool { return slices.ContainsFunc(r.view.Load().redis(), starting) }).
-		WithTimeout(recovers).WithPolling(time.Second).Should(BeFalse(), "a Redis Pod is not Ready")
-	sleep(r.t.Context(), decides)
-	for deadline := time.Now().Add(moves); r.unplacedRedisPods() > 0; sleep(r.t.Context(), time.Second) {
-		if time.Now().After(deadline) {
-			r.t.Errorf("a Redis Pod has lost its machine after the uncordon, and is still Pending after %v", moves)
+	r.Eventually(lacks).WithArguments(corev1.PodReady).WithTimeout(recovers).WithPolling(time.Second).
+		Should(BeFalse(), "a Redis Pod is not Ready")
+	// Each moment counts, because the next Job that ends makes room again.
+	for end := time.Now().Add(decidesAndMoves); time.Now().Before(end) && sleep(r.t.Context(), time.Second); {
+		if lacks(corev1.PodScheduled) {
+			r.t.Error("a Redis Pod has lost its machine after the uncordon, and no machine has room for it")
 			return
 		}
 	}
