@@ -103,7 +103,7 @@ func (r *relay) hasPods(ctx context.Context, count int) (names []string) {
 	return names
 }
 
-var _ = Describe("A chart that fixes one replica", Label("standbys"), Ordered, func() {
+var _ = Describe("A chart that fixes one replica", Label("standbys"), Ordered, ContinueOnFailure, func() {
 	var r *relay
 	var plan adopt.Plan
 
@@ -130,16 +130,12 @@ var _ = Describe("A chart that fixes one replica", Label("standbys"), Ordered, f
 			Should(Equal("Synced Healthy Succeeded"))
 	})
 
-	It("keeps both Pods in a self-heal, which also undoes kubectl scale", func(ctx context.Context) {
+	It("keeps both Pods in a self-heal", func(ctx context.Context) {
 		before := r.hasPods(ctx, 2)
 		kubectl(ctx, "label", relayWorkload, "--namespace", shop, "--overwrite", "app.kubernetes.io/managed-by=kubectl")
 		eventuallyGet(ctx, shop, relayWorkload, `{.metadata.labels.app\.kubernetes\.io/managed-by}`).Should(Equal("Helm"))
 		r.app.settles(ctx, r.repository)
 		Expect(r.hasPods(ctx, 2)).To(Equal(before))
-
-		kubectl(ctx, "scale", relayWorkload, "--namespace", shop, "--replicas=1")
-		eventuallyGet(ctx, shop, relayWorkload, "{.spec.replicas}").Should(Equal("2"))
-		r.app.settles(ctx, r.repository)
 	})
 
 	It("keeps its standby in an upgrade, and in its revert with server-side apply", func(ctx context.Context) {
@@ -151,6 +147,13 @@ var _ = Describe("A chart that fixes one replica", Label("standbys"), Ordered, f
 			r.app.ServerSideApply = true
 			apply(ctx, "argocd", r.app.manifest())
 		}
+	})
+
+	// A client-side apply finds the count of Git in the cluster, so it sends nothing that the webhook could raise.
+	It("gets its standby back after kubectl scale, by a self-heal with server-side apply", func(ctx context.Context) {
+		kubectl(ctx, "scale", relayWorkload, "--namespace", shop, "--replicas=1")
+		eventuallyGet(ctx, shop, relayWorkload, "{.spec.replicas}").Should(Equal("2"))
+		r.app.settles(ctx, r.repository)
 	})
 
 	It("returns to one Pod without podlease", func(ctx context.Context) {
