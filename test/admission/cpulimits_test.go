@@ -77,7 +77,29 @@ var _ = Describe("The CPU limits of podlease's containers", func() {
 		Entry("with a minimum", "{type: Container, min: {cpu: 100m}}", "", none),
 		Entry("with a ratio", "{type: Container, maxLimitRequestRatio: {cpu: 1}}", limited, both),
 		Entry("with a maximum for the Pod", "{type: Pod, max: {cpu: 2}}", limited, both),
+		Entry("with a minimum for the Pod", "{type: Pod, min: {cpu: 100m}}", onlyRequestCPU, none),
 		Entry("that is only for memory", "{type: Container, max: {memory: 1Gi}}", "", none),
+	)
+
+	DescribeTable("stay where only they let the Pod keep a LimitRange", func(ctx SpecContext, item, app, spec string) {
+		ns := namespace(ctx)
+		limits := &corev1.LimitRange{ObjectMeta: in(ns, "sizes")}
+		Expect(yaml.UnmarshalStrict([]byte("limits: ["+item+"]"), &limits.Spec)).To(Succeed())
+		Expect(objects.Create(ctx, limits)).To(Succeed())
+		try := func(injected bool) ([]string, error) {
+			p := sizedServer(app, spec)
+			if p.Namespace = ns; !injected {
+				p.Annotations = nil
+			}
+			err := objects.Create(ctx, p, client.DryRunAll)
+			return cpuOf(p), err
+		}
+		Eventually(func() error { _, err := try(false); return err }).Should(MatchError(ContainSubstring(" per Pod ")))
+		Eventually(try).WithArguments(true).Should(Equal(both))
+	},
+		Entry("with a maximum", "{type: Pod, max: {cpu: 2}}", "", ""),
+		Entry("with a ratio", "{type: Pod, maxLimitRequestRatio: {cpu: 2}}", onlyRequestCPU, ""),
+		Entry("with a minimum", "{type: Pod, min: {cpu: 1200m}}", limited, plainInit),
 	)
 
 	DescribeTable("fit a quota", func(ctx SpecContext, name corev1.ResourceName, app string, want []string) {

@@ -234,6 +234,9 @@ webhook:
   external: {{ ne .Values.webhook.certificate.secretName "" }}
   dnsNames:
   - {{ include "podlease.fullname" . }}-webhook.{{ .Release.Namespace }}.svc
+  {{- with .Values.webhook.objectSelector }}
+  objectSelector: {{ toJson . }}
+  {{- end }}
 {{- end -}}
 
 {{/* Not empty if the controller watches kubelets. With --reuse-values, earlier releases lack the value. */}}

@@ -63,6 +63,9 @@ rules:
 - apiGroups: [""] # to warn about a volume that a standby cannot mount
   resources: [persistentvolumeclaims]
   verbs: [get]
+- apiGroups: [""] # to give the sidecar a CPU limit where a LimitRange needs one
+  resources: [limitranges]
+  verbs: [list, watch]
 - apiGroups: [""] # the paused locks of each namespace
   resources: [configmaps]
   verbs: [list, watch]

@@ -48,6 +48,11 @@ tests:
   set: {quorums.default.namespaces: {matchLabels: {team: a}}}
   asserts:
   - matchRegex: {path: 'data["config.yaml"]', pattern: 'namespaces: {"matchLabels":{"team":"a"}}'}
+- it: tells the controller which Pods get no sidecar
+  documentSelector: {path: kind, value: ConfigMap}
+  set: {webhook.objectSelector: {matchLabels: {team: a}}}
+  asserts:
+  - matchRegex: {path: 'data["config.yaml"]', pattern: '\n  objectSelector: {"matchLabels":{"team":"a"}}'}
 - it: passes your own Redis nodes and certificate to the controller
   documentSelector: {path: kind, value: ConfigMap}
   set:

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -105,19 +106,23 @@ func (a *app) webhooks() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+	injected, err := metav1.LabelSelectorAsSelector(&a.File.Webhook.ObjectSelector)
+	if err != nil {
+		return nil, fmt.Errorf("webhook.objectSelector: %w", err)
+	}
 	silent := func(logr.Logger, *admission.Request) logr.Logger { return logr.Discard() } // the handlers log
 	check := conflicts.Checker{Cached: a.manager.GetCache(), Live: a.live}.Check
 	a.caches = append(a.caches, kindCache{a.manager.GetCache(), &corev1.Pod{}})
 	mux := http.NewServeMux()
 	mux.Handle(webhook.InjectPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Pods{
 		Settings: settings, Quorums: a.namespaces, Conflicts: check, Paused: a.pauses.Paused, Live: a.live,
-		Metrics: webhook.NewMetrics(metrics.Registry), Log: a.log.WithName("pods"),
+		Cached: a.manager.GetCache(), Metrics: webhook.NewMetrics(metrics.Registry), Log: a.log.WithName("pods"),
 	}})
 	mux.Handle(webhook.CheckPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Workloads{
 		Settings: settings, Quorums: a.namespaces, Conflicts: check, Live: a.live, Log: a.log.WithName("workloads"),
 	}})
 	mux.Handle(webhook.StandbysPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Standbys{
-		Live: a.live, Log: a.log.WithName("standbys"),
+		Live: a.live, Injected: injected, Log: a.log.WithName("standbys"),
 	}})
 	return a.closeWhenDraining(webhook.Limited(mux)), nil
 }

@@ -78,6 +78,8 @@ type Webhook struct {
 	SecretName    string   `json:"secretName"`
 	External      bool     `json:"external"`
 	DNSNames      []string `json:"dnsNames"`
+	// ObjectSelector is that of the webhook for Pods. Without one, it gets all Pods.
+	ObjectSelector metav1.LabelSelector `json:"objectSelector"`
 }
 
 func readFile(path string) (File, error) {

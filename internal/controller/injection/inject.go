@@ -33,7 +33,7 @@ func Inject(pod *corev1.Pod, req podplan.Request, settings Settings) Result {
 	if len(plan.Errors) > 0 {
 		return Result{Warnings: plan.Warnings, Refusal: refusal(plan.Errors)}
 	}
-	i := &injector{Plan: plan, settings: settings}
+	i := &injector{Plan: plan, settings: settings, limitRanges: req.LimitRanges}
 	return i.run()
 }
 
@@ -74,7 +74,8 @@ func refusal(errs field.ErrorList) error {
 // injector carries out a plan on the plan's copy of the Pod.
 type injector struct {
 	*podplan.Plan
-	settings Settings
+	settings    Settings
+	limitRanges []*corev1.LimitRange
 
 	written    string // see podview.Status
 	meshBypass bool   // see podview.Status

@@ -18,12 +18,13 @@ func (i *injector) resources() corev1.ResourceRequirements {
 
 // sized returns equal requests and limits. Otherwise a Guaranteed Pod would become Burstable, and a
 // quota on limits would refuse it. Neither can happen if another container has no CPU limit. There,
-// a CPU limit would only slow the Pod down, so it needs a value for cpuKey.
+// a CPU limit would only slow the Pod down, so a value for cpuKey or a LimitRange must ask for it.
 func (i *injector) sized(cpuKey string, cpu, memory resource.Quantity) corev1.ResourceRequirements {
 	requests := corev1.ResourceList{corev1.ResourceCPU: cpu, corev1.ResourceMemory: memory}
 	r := corev1.ResourceRequirements{Requests: requests.DeepCopy(), Limits: requests.DeepCopy()}
 	others := slices.Concat(i.Pod.Spec.InitContainers, i.Pod.Spec.Containers)
-	if slices.ContainsFunc(others, lacksCPULimit) && !i.Set.Given(cpuKey) {
+	askedFor := i.Set.Given(cpuKey) || i.limitRangeNeedsCPULimit()
+	if slices.ContainsFunc(others, lacksCPULimit) && !askedFor {
 		delete(r.Limits, corev1.ResourceCPU)
 	}
 	return r
@@ -34,6 +35,29 @@ func (i *injector) sized(cpuKey string, cpu, memory resource.Quantity) corev1.Re
 func lacksCPULimit(c corev1.Container) bool {
 	_, limited := c.Resources.Limits[corev1.ResourceCPU]
 	return !limited && !podview.IsAdded(c)
+}
+
+// limitRangeNeedsCPULimit reports whether a LimitRange refuses the Pod if only the user's containers
+// have CPU limits. Its bounds for a Pod apply to the sum of those limits that exist.
+func (i *injector) limitRangeNeedsCPULimit() bool {
+	own := corev1.Pod{Spec: i.Pod.Spec}
+	own.Spec.InitContainers = slices.DeleteFunc(slices.Clone(own.Spec.InitContainers), podview.IsAdded)
+	own.Spec.Containers = slices.DeleteFunc(slices.Clone(own.Spec.Containers), podview.IsAdded)
+	limit, limited := podresources.PodLimits(&own, podresources.PodResourcesOptions{})[corev1.ResourceCPU]
+	refuses := func(item corev1.LimitRangeItem) bool {
+		switch {
+		case item.Type != corev1.LimitTypePod:
+			return false
+		case limited && item.Min.Cpu().Cmp(limit) > 0:
+			return true
+		}
+		_, hasMax := item.Max[corev1.ResourceCPU]
+		_, hasRatio := item.MaxLimitRequestRatio[corev1.ResourceCPU]
+		return hasMax && !limited || hasRatio && limit.IsZero()
+	}
+	return slices.ContainsFunc(i.limitRanges, func(r *corev1.LimitRange) bool {
+		return slices.ContainsFunc(r.Spec.Limits, refuses)
+	})
 }
 
 // goMemoryLimit makes Go collect garbage before the container reaches its limit.

@@ -25,6 +25,8 @@ type Request struct {
 	ScheduledAt string
 	// NoSurge means that a rollout of the Pod's Deployment ends a Pod before it starts a new one.
 	NoSurge bool
+	// LimitRanges are those of the namespace.
+	LimitRanges []*corev1.LimitRange
 }
 
 // followNamespace moves the lock of a Pod that was injected in another namespace, as in the restore

@@ -9,6 +9,7 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/controller/review"
@@ -21,6 +22,8 @@ const (
 	worker      = "mode worker"
 	oneStandby  = "mode worker standbys 1"
 	twoStandbys = "mode worker standbys 2"
+	// notSelected ends a template that webhook.objectSelector leaves out.
+	notSelected = " not selected"
 )
 
 // life is a Deployment or StatefulSet in a story. The story plays its user and Kubernetes.
@@ -44,8 +47,9 @@ type life struct {
 func (l *life) workload() review.Workload {
 	meta := metav1.ObjectMeta{Namespace: "shop", Name: "orders", Generation: l.generation, OwnerReferences: l.owners}
 	pod := template()
+	pairs, leftOut := strings.CutSuffix(l.template, notSelected)
 	pod.Annotations, pod.Spec.Containers[0].ReadinessProbe = map[string]string{}, nil
-	for pair := range slices.Chunk(strings.Fields(l.template), 2) {
+	for pair := range slices.Chunk(strings.Fields(pairs), 2) {
 		pod.Annotations[annotations.Prefix+pair[0]] = pair[1]
 	}
 	var object any = &appsv1.Deployment{
@@ -64,6 +68,9 @@ func (l *life) workload() review.Workload {
 		}}
 	}
 	w, _ := review.AsWorkload(object)
+	if leftOut {
+		return w.InjectedOnlyIf(labels.Nothing())
+	}
 	return w
 }
 
@@ -152,6 +159,12 @@ var standbyStories = map[string]func(*life){
 		l.status(1, 1, 1)
 		l.expect(l.workload().MissingStandby(), "kubectl patch "+strings.ToLower(l.kind)+"/orders --namespace shop")
 		l.write(oneStandby, 1, 2)
+	},
+	"a template that the installation does not inject has no standby": func(l *life) {
+		l.runs(oneStandby, 2)
+		l.write(oneStandby+notSelected, 2, 1, "lowers replicas from 2 to 1")
+		l.status(1, 1, 1)
+		l.write(oneStandby, 1, 1, secondApply, notForScalers)
 	},
 	"a sidecar alone does not stop a standby's app": func(l *life) {
 		l.runs("mode ask", 1)

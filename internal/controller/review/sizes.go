@@ -110,16 +110,14 @@ func (c Cluster) containerLimits(injected *corev1.Pod) (out []podplan.Finding) {
 	return out
 }
 
-// podLimits omits the bounds that the Pod breaks without podlease too. A Pod without any CPU limit is
-// the exception, because a limit on podlease's containers would satisfy the LimitRange.
+// podLimits omits the bounds that the Pod breaks without podlease too.
 func (c Cluster) podLimits(plain, injected *corev1.Pod) (out []podplan.Finding) {
 	size := sizeOf(injected)
 	for _, item := range c.limitsOf(injected.Namespace, corev1.LimitTypePod) {
 		without := item.violations(sizeOf(plain))
 		for _, v := range item.violations(size) {
 			same := func(old violation) bool { return old.resource == v.resource && old.bound == v.bound }
-			needsCPULimit := v.resource == corev1.ResourceCPU && size.Limits.Cpu().IsZero()
-			if slices.ContainsFunc(without, same) && !needsCPULimit {
+			if slices.ContainsFunc(without, same) {
 				continue
 			}
 			out = append(out, podplan.Found(podplan.SizeRefused, resize(v.resource, "the LimitRange", addedTo(injected)...),

@@ -6,6 +6,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -21,7 +22,14 @@ func (w Workload) Standbys() int32 {
 }
 
 // stopsStandbys reports whether only the active Pod runs the app's command.
-func (w Workload) stopsStandbys() bool { return w.Exec && w.WantsSidecar() }
+func (w Workload) stopsStandbys() bool { return w.Exec && w.WantsSidecar() && !w.leftOut }
+
+// InjectedOnlyIf returns the workload for an installation that injects only the Pods of a selector.
+// Each other Pod runs its app without a lease, so it is no standby.
+func (w Workload) InjectedOnlyIf(selector labels.Selector) Workload {
+	w.leftOut = !selector.Matches(labels.Set(w.Template.Labels))
+	return w
+}
 
 // unusedStandbys finds a workload whose count podlease leaves alone, although it asks for standbys.
 func (w Workload) unusedStandbys() []podplan.Finding {

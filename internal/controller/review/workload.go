@@ -48,6 +48,7 @@ type Workload struct {
 	object      metav1.Object
 	outside     []map[string]string // the annotations outside the Pod template
 	generated   bool
+	leftOut     bool // see [Workload.InjectedOnlyIf]
 	job         *batchv1.Job
 	jobSpec     *batchv1.JobSpec // also of a CronJob
 	replicas    int32
@@ -100,8 +101,9 @@ func replicas(n *int32) int32 {
 // beside it. The check at apply, adopt and doctor all get their findings here.
 func Check(w Workload, settings injection.Settings, c Cluster) Result {
 	c.Minor, c.RoleLabel = settings.KubernetesMinor, settings.RoleLabel
-	plain := c.withDefaults(w.Pod)
-	trial := injection.Inject(plain, w.request(), settings)
+	plain, request := c.withDefaults(w.Pod), w.request()
+	request.LimitRanges = within(w.Namespace, c.LimitRanges)
+	trial := injection.Inject(plain, request, settings)
 	result := Result{Pod: trial.Pod, Findings: w.Findings(c)}
 	for _, warning := range trial.Warnings {
 		if !slices.Contains(podplan.Texts(result.Findings), warning) {

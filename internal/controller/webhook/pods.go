@@ -36,6 +36,9 @@ const (
 // callBudget limits the time for one admission. The API server waits 5 s.
 const callBudget = 4 * time.Second
 
+// optionalReadBudget limits a read without which the injection can go on.
+const optionalReadBudget = time.Second
+
 // Quorums reports whether and how a namespace can use a quorum.
 type Quorums interface {
 	// MayUse reports whether the namespace may use the quorum.
@@ -59,7 +62,9 @@ type Pods struct {
 	// Paused reports whether a lock is paused in a namespace. Its new Pods then start paused.
 	Paused func(ctx context.Context, namespace, lock string) (bool, error)
 	// Live reads without a cache, because a cache often does not have a new Job yet.
-	Live    client.Reader
+	Live client.Reader
+	// Cached reads the LimitRanges, which the injection of each Pod needs.
+	Cached  client.Reader
 	Metrics *Metrics
 	Log     logr.Logger
 }
@@ -117,6 +122,7 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 	if err != nil {
 		return injection.Result{}, err
 	}
+	request.LimitRanges = p.limitRanges(ctx, req.Namespace)
 	result := injection.Inject(pod, p.withReplicaSet(ctx, request, pod), settings)
 	if result.Pod == nil {
 		return result, nil
@@ -189,6 +195,22 @@ func (p *Pods) withJob(ctx context.Context, req podplan.Request, pod *corev1.Pod
 			req.Namespace, name, err)
 	}
 	return req.WithJob(job), nil
+}
+
+// limitRanges returns nothing if it cannot read them. If one of them needs a limit, the API server
+// then refuses the Pod, and its owner tries again. The cache begins with the first call, so a
+// controller without the right to watch LimitRanges still starts.
+func (p *Pods) limitRanges(ctx context.Context, namespace string) (found []*corev1.LimitRange) {
+	ctx, cancel := context.WithTimeout(ctx, optionalReadBudget)
+	defer cancel()
+	var list corev1.LimitRangeList
+	if err := p.Cached.List(ctx, &list, client.InNamespace(namespace)); err != nil {
+		p.Log.Error(err, "limit ranges not read", "namespace", namespace)
+	}
+	for n := range list.Items {
+		found = append(found, &list.Items[n])
+	}
+	return found
 }
 
 // patch returns the difference between the two Pods. It keeps the fields of a newer API server that

@@ -2,7 +2,6 @@ package webhook
 
 import (
 	"context"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,8 +10,6 @@ import (
 	"github.com/podlease/podlease/internal/controller/podplan"
 )
 
-const replicaSetBudget = time.Second
-
 // withReplicaSet reads the ReplicaSet of a Pod with a forwarder. An error refuses no Pod: without
 // the ReplicaSet, the Pod only takes longer to end.
 func (p *Pods) withReplicaSet(ctx context.Context, req podplan.Request, pod *corev1.Pod) podplan.Request {
@@ -20,7 +17,7 @@ func (p *Pods) withReplicaSet(ctx context.Context, req podplan.Request, pod *cor
 	if name == "" {
 		return req
 	}
-	ctx, cancel := context.WithTimeout(ctx, replicaSetBudget)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadBudget)
 	defer cancel()
 	set := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "ReplicaSet"}}
 	if err := p.Live.Get(ctx, types.NamespacedName{Namespace: req.Namespace, Name: name}, set); err != nil {

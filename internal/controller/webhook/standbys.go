@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
@@ -27,7 +28,9 @@ const mostPods = 50
 type Standbys struct {
 	// Live reads the Pods of a workload. The cache has only those with a sidecar.
 	Live client.Reader
-	Log  logr.Logger
+	// Injected selects the Pods that the API server sends to the webhook for Pods.
+	Injected labels.Selector
+	Log      logr.Logger
 }
 
 var _ admission.Handler = (*Standbys)(nil)
@@ -40,6 +43,7 @@ func (s *Standbys) Handle(ctx context.Context, req admission.Request) admission.
 	if err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: %w", err))
 	}
+	write.Stored, write.Written = write.Stored.InjectedOnlyIf(s.Injected), write.Written.InjectedOnlyIf(s.Injected)
 	log := s.Log.WithValues("kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name)
 	replicas, findings := write.Decide()
 	written := write.Written.Replicas()

@@ -56,8 +56,8 @@ type hook struct {
 func newHook(live client.Reader) *hook {
 	h := &hook{quorums: &quorums{}, registry: prometheus.NewRegistry()}
 	h.Pods = webhook.Pods{Conflicts: noConflict, Settings: settings(), Quorums: h.quorums, Live: live,
-		Paused:  func(context.Context, string, string) (bool, error) { return false, nil },
-		Metrics: webhook.NewMetrics(h.registry), Log: logr.Discard()}
+		Paused: func(context.Context, string, string) (bool, error) { return false, nil },
+		Cached: fake.NewClientBuilder().Build(), Metrics: webhook.NewMetrics(h.registry), Log: logr.Discard()}
 	return h
 }
 
