@@ -22,7 +22,7 @@ type wait struct {
 }
 
 // waits lists all that the candidate waits for before it releases the lease (rule 13).
-func (m *Machine) waits() [4]wait {
+func (m *StateMachine) waits() [4]wait {
 	return [...]wait{
 		{m.untilItEnds(Work), true},
 		{m.untilItEnds(Forwarder), true}, // with its permit at the latest (rule 22)
@@ -31,18 +31,18 @@ func (m *Machine) waits() [4]wait {
 	}
 }
 
-func (m *Machine) untilItEnds(a Actor) time.Duration {
+func (m *StateMachine) untilItEnds(a Actor) time.Duration {
 	if m.acts[a] {
 		return never
 	}
 	return 0
 }
 
-func (m *Machine) budgetEnd() time.Duration { return m.term.budgetFrom + m.settings.StopBudget }
+func (m *StateMachine) budgetEnd() time.Duration { return m.term.budgetFrom + m.settings.StopBudget }
 
 // commandGoneBy also waits after a loss: the keys may still keep others from the lease, and the
 // keeper of a frozen podlease exec knows only its permit.
-func (m *Machine) commandGoneBy() time.Duration {
+func (m *StateMachine) commandGoneBy() time.Duration {
 	if m.term.reportedStopped {
 		return 0
 	}
@@ -51,7 +51,7 @@ func (m *Machine) commandGoneBy() time.Duration {
 
 // appGoneBy returns when the app counts as stopped. In general that takes the whole stop budget,
 // even if a check finds the app stopped: a server closes its listener first, and may still write.
-func (m *Machine) appGoneBy() time.Duration {
+func (m *StateMachine) appGoneBy() time.Duration {
 	answers := m.settings.SeesWorkload && !m.term.seenStopped
 	switch {
 	case m.term.reportedStopped:
@@ -72,7 +72,7 @@ func (m *Machine) appGoneBy() time.Duration {
 
 // decideStopping releases the lease when nothing can act any more. While the workload runs after
 // the drain timeout, only the expiry of the lease is safe.
-func (m *Machine) decideStopping() bool {
+func (m *StateMachine) decideStopping() bool {
 	var goneBy time.Duration
 	for _, w := range m.waits() {
 		if w.bounded && m.now < w.goneBy {

@@ -13,5 +13,5 @@ func TestDiagramShowsTheTransitions(t *testing.T) {
 			rows = append(rows, diagram.Transition{From: from.String(), To: r.to.String(), When: string(r.when)})
 		}
 	}
-	diagram.Check(t, "../../docs/architecture.md", "candidate machine", rows)
+	diagram.Check(t, "../../docs/architecture.md", "candidate state machine", rows)
 }

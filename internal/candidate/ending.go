@@ -41,7 +41,7 @@ type deletion struct {
 }
 
 // Ending returns how the term ends, as of the last step.
-func (m *Machine) Ending() Ending {
+func (m *StateMachine) Ending() Ending {
 	e := Ending{Planned: m.finishes(Command) || m.finishes(Forwarder), Grace: m.settings.Grace}
 	if e.Planned {
 		e.FinishFor = m.term.finishBy - m.now
@@ -59,7 +59,7 @@ func (m *Machine) Ending() Ending {
 }
 
 // noteHook remembers when a preStop hook has run. Call it before the order is stored.
-func (m *Machine) noteHook() {
+func (m *StateMachine) noteHook() {
 	m.deletion.lastHookAt = m.now
 	if !m.Ending().Deleted() {
 		m.deletion.at = m.now
@@ -67,7 +67,7 @@ func (m *Machine) noteHook() {
 }
 
 // confirmDeletion records the API server's reply, unless a resume has overtaken it.
-func (m *Machine) confirmDeletion(grace time.Duration) {
+func (m *StateMachine) confirmDeletion(grace time.Duration) {
 	m.deletion.byAPI = m.Ending().Deleted()
 	if grace > 0 {
 		m.setGrace(grace)
@@ -75,10 +75,10 @@ func (m *Machine) confirmDeletion(grace time.Duration) {
 }
 
 // planEnd begins the grace period.
-func (m *Machine) planEnd() { m.term.finishBy = m.now + m.settings.Grace }
+func (m *StateMachine) planEnd() { m.term.finishBy = m.now + m.settings.Grace }
 
 // setGrace also lengthens a grace period that has begun. The kubelet enforces a shorter one.
-func (m *Machine) setGrace(grace time.Duration) {
+func (m *StateMachine) setGrace(grace time.Duration) {
 	if m.now < m.term.finishBy {
 		m.term.finishBy += max(grace-m.settings.Grace, 0)
 	}
@@ -86,17 +86,17 @@ func (m *Machine) setGrace(grace time.Duration) {
 }
 
 // finishes reports whether an actor has the grace period. The release waits for it meanwhile.
-func (m *Machine) finishes(a Actor) bool {
+func (m *StateMachine) finishes(a Actor) bool {
 	return m.acts[a] && m.Holding() && m.now < m.term.finishBy && (a != Command || !m.term.reportedStopped)
 }
 
 // stepsDownOnDelete reports whether the Pod is being deleted with on-delete: step-down. The hook of
 // such a Pod retires, and its sidecar has no --grace-period: the app gets only the stop budget.
-func (m *Machine) stepsDownOnDelete() bool { return m.orders.retired && m.settings.Grace == 0 }
+func (m *StateMachine) stepsDownOnDelete() bool { return m.orders.retired && m.settings.Grace == 0 }
 
 // awaitsContainers reports whether only the end of the Pod's containers can stop the app, because
 // Kubernetes restarts no container of a deleted Pod.
-func (m *Machine) awaitsContainers() bool {
+func (m *StateMachine) awaitsContainers() bool {
 	return m.settings.Restarts && m.Ending().Deleted() && !m.stepsDownOnDelete()
 }
 
@@ -116,7 +116,7 @@ const (
 
 // appKilledBy returns when the kubelet has ended the app at the latest, if it signals a native
 // sidecar now (rule 13).
-func (m *Machine) appKilledBy() time.Duration {
+func (m *StateMachine) appKilledBy() time.Duration {
 	e, d := m.Ending(), &m.deletion
 	sinceHook := m.now - d.lastHookAt + hookDelay
 	forced := sinceHook >= forcedGrace && sinceHook < 2*forcedGrace

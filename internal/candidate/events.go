@@ -58,7 +58,7 @@ type Event struct {
 // EffectKind says what the driver has to do.
 type EffectKind uint8
 
-// The effects. The driver answers the first three with Done. After Effect.Limit, the machine
+// The effects. The driver answers the first three with Done. After Effect.Limit, the state machine
 // continues without the answer.
 const (
 	Publish        EffectKind = iota // publish the current role
@@ -104,7 +104,7 @@ type orders struct {
 }
 
 // record stores what an event says.
-func (m *Machine) record(e Event) {
+func (m *StateMachine) record(e Event) {
 	switch e.Kind {
 	case Start:
 		m.kept = e.Orders
@@ -142,7 +142,7 @@ func (m *Machine) record(e Event) {
 }
 
 // onLost reports a loss if it takes time from the workload.
-func (m *Machine) onLost(reason string) {
+func (m *StateMachine) onLost(reason string) {
 	kind := Released
 	if m.inTerm() || m.Ending().Planned || m.acts[Work] || m.Unstopped() {
 		kind = Lost
@@ -154,7 +154,7 @@ func (m *Machine) onLost(reason string) {
 	}
 }
 
-func (m *Machine) onAcquired(e Event) {
+func (m *StateMachine) onAcquired(e Event) {
 	late := m.contention != contending || m.obstacle() != Status{}
 	m.contention, m.term, m.lossReason = notContending, term{}, ""
 	if late {
@@ -172,7 +172,7 @@ func (m *Machine) onAcquired(e Event) {
 
 // onDone handles the answer to the last job. It ignores the answer to an earlier job: a fencing
 // token that arrives after its term may be larger than the token of the next term (rule 18).
-func (m *Machine) onDone(e Event) {
+func (m *StateMachine) onDone(e Event) {
 	switch {
 	case e.Job != m.job.number:
 	case m.job.kind != FetchToken:
@@ -184,13 +184,13 @@ func (m *Machine) onDone(e Event) {
 	}
 }
 
-func (m *Machine) grant(token uint64) {
+func (m *StateMachine) grant(token uint64) {
 	m.term.fencingToken, m.term.tokenKnown = token, true
 	m.emit(Effect{Kind: Elected, Token: token})
 }
 
 // recordOrder stores an order, or begins to follow it.
-func (m *Machine) recordOrder(e Event) {
+func (m *StateMachine) recordOrder(e Event) {
 	switch e.Kind {
 	case Drain:
 		m.noteHook()
@@ -233,7 +233,7 @@ func (m *Machine) recordOrder(e Event) {
 
 // stepDown ends the current term. After that, the candidate does not contend for the time rest, so
 // that a standby can acquire the lease.
-func (m *Machine) stepDown(why cause, rest time.Duration) {
+func (m *StateMachine) stepDown(why cause, rest time.Duration) {
 	if m.inTerm() {
 		m.become(Stopping, why)
 	}
@@ -242,7 +242,7 @@ func (m *Machine) stepDown(why cause, rest time.Duration) {
 
 // Refusal says why the candidate cannot follow an order in its state after the last step. It
 // returns an empty string if the candidate can follow the order.
-func (m *Machine) Refusal(e Event) string {
+func (m *StateMachine) Refusal(e Event) string {
 	o := &m.orders
 	holds := m.inTerm() || m.phase == Stopping
 	stepsDown := e.Kind == StepDown || e.Kind == Abdicate

@@ -14,13 +14,13 @@ type Orders struct {
 
 // Unstopped reports whether the app may act until the candidate restarts it. After Shutdown, the
 // flags of the sidecar say when the app has stopped.
-func (m *Machine) Unstopped() bool {
+func (m *StateMachine) Unstopped() bool {
 	acted := (m.inTerm() || m.phase == Stopping) && m.term.tokenKnown
 	return m.settings.Restarts && acted && !m.term.reportedStopped && !m.orders.shutdown
 }
 
 // keepOrders emits each change of the orders that survive a restart.
-func (m *Machine) keepOrders() {
+func (m *StateMachine) keepOrders() {
 	if o := (Orders{m.orders.paused, m.orders.rest}); m.settings.Restarts && o != m.kept {
 		m.kept = o
 		m.emit(Effect{Kind: KeepOrders, Orders: o})

@@ -35,9 +35,9 @@ type Status struct {
 	Reason string
 }
 
-// Status returns what the candidate was doing after the last step, so step the machine with a Tick
-// first. lock is the obstacle that the lock reports while the candidate contends.
-func (m *Machine) Status(lock Status) Status {
+// Status returns what the candidate was doing after the last step, so step the state machine with a
+// Tick first. lock is the obstacle that the lock reports while the candidate contends.
+func (m *StateMachine) Status(lock Status) Status {
 	own := m.obstacle()
 	switch {
 	case m.phase == Active:
@@ -58,14 +58,14 @@ func (m *Machine) Status(lock Status) Status {
 }
 
 // waitsForCommand reports whether a command delays the release beyond the stop budget.
-func (m *Machine) waitsForCommand() bool {
+func (m *StateMachine) waitsForCommand() bool {
 	return m.phase == Stopping && m.acts[Command] && !m.term.lost && m.now >= m.term.endedAt+m.settings.StopBudget
 }
 
 // obstacle returns why the candidate must not contend, or must not be active if it holds the lease.
 // It returns the zero Status if there is no obstacle. decideHolding says which obstacles end a
 // term.
-func (m *Machine) obstacle() Status {
+func (m *StateMachine) obstacle() Status {
 	switch o := &m.orders; {
 	case o.shutdown:
 		return Status{StateShuttingDown, "shutting down"}
@@ -106,7 +106,7 @@ const LowestPriority = timing.LowestPriority
 
 // countRun counts consecutive failed starts of the command. It returns how long the candidate must
 // not contend.
-func (m *Machine) countRun(failed bool) time.Duration {
+func (m *StateMachine) countRun(failed bool) time.Duration {
 	if failed && m.now-m.activeAt < minRun {
 		m.failures = min(m.failures+1, maxFailures)
 	} else {
@@ -117,14 +117,14 @@ func (m *Machine) countRun(failed bool) time.Duration {
 }
 
 // forgetFailures resets the count of failed starts after the command has run for minRun.
-func (m *Machine) forgetFailures() {
+func (m *StateMachine) forgetFailures() {
 	if m.failures > 0 && m.phase == Active && m.now-m.activeAt >= minRun {
 		m.failures = 0
 		m.applyPriority()
 	}
 }
 
-func (m *Machine) applyPriority() {
+func (m *StateMachine) applyPriority() {
 	p := m.orders.priority
 	if m.failures > 0 {
 		p = LowestPriority
@@ -133,7 +133,7 @@ func (m *Machine) applyPriority() {
 }
 
 // failureText returns the failed starts as the end of a reason, or an empty string without any.
-func (m *Machine) failureText() string {
+func (m *StateMachine) failureText() string {
 	if m.failures == 0 {
 		return ""
 	}

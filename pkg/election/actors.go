@@ -6,17 +6,17 @@ import (
 	"github.com/podlease/podlease/internal/candidate"
 )
 
-// seeActors tells the machine which actors have begun or ended. Any step may release the lease, so
-// the machine must not wait for the loop to learn this. It needs the mutex.
+// seeActors tells the state machine which actors have begun or ended. Any step may release the
+// lease, so the state machine must not wait for the loop to learn this. It needs the mutex.
 func (c *Candidate) seeActors(now time.Duration) {
 	for actor, acts := range [...]bool{
 		candidate.Work:      c.working,
 		candidate.Command:   c.cfg.Commands != nil && c.cfg.Commands.Live(),
 		candidate.Forwarder: c.cfg.Forwarder != nil && c.cfg.Forwarder.Passing(),
 	} {
-		if a := candidate.Actor(actor); acts != c.machine.Acts(a) {
+		if a := candidate.Actor(actor); acts != c.stateMachine.Acts(a) {
 			seen := candidate.Event{Kind: candidate.ActorSeen, Actor: a, Acts: acts}
-			c.effects = append(c.effects, c.machine.Step(now, seen)...)
+			c.effects = append(c.effects, c.stateMachine.Step(now, seen)...)
 		}
 	}
 }

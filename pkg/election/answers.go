@@ -19,23 +19,24 @@ func (c *Candidate) Leadership() Leadership {
 // the candidate holds the lease.
 func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership {
 	view := c.contender.View()
-	state := c.machine.Status(candidate.Status{State: State(view.Obstacle), Reason: view.Reason})
+	state := c.stateMachine.Status(candidate.Status{State: State(view.Obstacle), Reason: view.Reason})
 	l := Leadership{
 		Lock: c.cfg.Lock, Identity: c.opt.Identity, RunID: c.opt.RunID,
-		Role: Standby, Holder: view.Holder, AsOf: at, Ending: c.machine.Ending(),
+		Role: Standby, Holder: view.Holder, AsOf: at, Ending: c.stateMachine.Ending(),
 		Quorum: Quorum{Size: c.locker.Size(), Needed: redlock.Quorum(c.locker.Size()), Held: view.Votes},
-		State:  state.State, Reason: state.Reason, Draining: c.machine.Draining(), Retired: c.machine.Retired(),
+		State:  state.State, Reason: state.Reason,
+		Draining: c.stateMachine.Draining(), Retired: c.stateMachine.Retired(),
 	}
 	if remaining > 0 {
 		l.Term, l.Holder = c.lease.Term(), c.opt.Identity
 	}
-	if c.machine.Phase() == candidate.Active {
-		l.Role, l.FencingToken, l.ValidFor = Active, c.machine.FencingToken(), remaining
+	if c.stateMachine.Phase() == candidate.Active {
+		l.Role, l.FencingToken, l.ValidFor = Active, c.stateMachine.FencingToken(), remaining
 	}
 	if l.Ending.Planned {
 		l.Finishing, l.FinishFor, l.HeldFor = true, l.Ending.FinishFor, remaining
 	}
-	if c.machine.Unstopped() {
+	if c.stateMachine.Unstopped() {
 		l.RestartIn = remaining
 	}
 	if l.Role != c.shown.Role {

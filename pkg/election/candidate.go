@@ -133,8 +133,8 @@ type TokenSource interface {
 
 // Candidate competes for one lock. It is safe for concurrent use.
 //
-// A [candidate.Machine] makes the decisions. This package passes events to the machine, and carries
-// out its effects.
+// A [candidate.StateMachine] makes the decisions. This package passes events to the state machine,
+// and carries out its effects.
 type Candidate struct {
 	cfg       Config
 	locker    *redlock.Locker
@@ -147,23 +147,23 @@ type Candidate struct {
 	lockCtx   context.Context    // ends when the candidate stops contending, or stops renewing its lease
 	leaveLock context.CancelFunc // ends lockCtx
 	watchdog  *time.Timer        // ends lockCtx if the loop hangs for a TTL
-	leads     bool               // Lead runs the candidate, so the machine sees when the work has stopped
+	leads     bool               // Lead runs the candidate, so the state machine sees when the work has stopped
 	abandoned bool               // the Locker closed while the workload may run, so the lease must expire
 	restart   error              // why the process must exit; nil before
 	probeAt   time.Duration      // the loop sends no probe before this time
 
-	mu        sync.Mutex // lock it before the mutex of the Locker, never after it
-	begun     bool       // Run was called
-	machine   *candidate.Machine
-	effects   []candidate.Effect // the loop carries them out in this order
-	lease     *redlock.Lease     // the current or last lease
-	stopSince time.Time          // earlier checks of whether the workload has stopped do not count
-	changed   chan struct{}
-	shown     Leadership // the state at the last change
-	since     time.Time  // when the current role began
-	changes   map[Role]uint64
-	watch     nodeWatch
-	conflict  bool // the last check found settings that conflict with the holder's
+	mu           sync.Mutex // lock it before the mutex of the Locker, never after it
+	begun        bool       // Run was called
+	stateMachine *candidate.StateMachine
+	effects      []candidate.Effect // the loop carries them out in this order
+	lease        *redlock.Lease     // the current or last lease
+	stopSince    time.Time          // earlier checks of whether the workload has stopped do not count
+	changed      chan struct{}
+	shown        Leadership // the state at the last change
+	since        time.Time  // when the current role began
+	changes      map[Role]uint64
+	watch        nodeWatch
+	conflict     bool // the last check found settings that conflict with the holder's
 
 	working     bool                    // the function that Lead has called runs
 	cancelWork  context.CancelCauseFunc // ends that function's context; may be nil
@@ -217,7 +217,7 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 		watch: nodeWatch{opt: locker.Options(), beat: locker.Now(), ineligible: map[string]bool{}},
 	}
 	c.opt.Identity = cmp.Or(cfg.Identity, c.opt.Identity)
-	c.machine = candidate.New(candidate.Settings{
+	c.stateMachine = candidate.New(candidate.Settings{
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout, Grace: cfg.GracePeriod, PreStop: cfg.PreStop,
 		TokenTimeout: c.opt.RenewInterval, Retry: c.tickInterval(), Forwards: cfg.Forwarder != nil,
 		NativeSidecar: cfg.NativeSidecar, SeesWorkload: cfg.Workload != nil, FetchTokens: cfg.Tokens != nil,
@@ -299,36 +299,36 @@ const stopInterval = 5 * time.Millisecond
 func (c *Candidate) untilNext() (wait time.Duration, closed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	wait = min(c.tickInterval(), max(c.machine.Wake()-c.locker.Now(), 0))
-	if c.machine.Phase() == candidate.Stopping && c.cfg.Workload != nil && !c.machine.Ending().Planned {
+	wait = min(c.tickInterval(), max(c.stateMachine.Wake()-c.locker.Now(), 0))
+	if c.stateMachine.Phase() == candidate.Stopping && c.cfg.Workload != nil && !c.stateMachine.Ending().Planned {
 		wait = min(wait, stopInterval)
 	}
-	return wait, c.machine.Phase() == candidate.Closed && len(c.effects) == 0
+	return wait, c.stateMachine.Phase() == candidate.Closed && len(c.effects) == 0
 }
 
-// step passes an event to the machine.
+// step passes an event to the state machine.
 func (c *Candidate) step(e candidate.Event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.apply(e)
 }
 
-// apply steps the machine and queues its effects for the loop. It returns the state after the step.
-// It needs the mutex.
+// apply steps the state machine and queues its effects for the loop. It returns the state after the
+// step. It needs the mutex.
 func (c *Candidate) apply(e candidate.Event) Leadership {
 	// AsOf + ValidFor must never be after the end of the lease, so at is read first.
 	at, now, remaining := time.Now(), c.locker.Now(), time.Duration(0)
 	if c.lease != nil {
 		remaining = c.lease.Remaining()
 	}
-	if c.machine.Phase() != candidate.Stopping || e.Kind == candidate.Shutdown {
+	if c.stateMachine.Phase() != candidate.Stopping || e.Kind == candidate.Shutdown {
 		c.stopSince = at
 	}
 	c.seeActors(now)
-	c.effects = append(c.effects, c.machine.Step(now, e)...)
-	if remaining == 0 && c.machine.Holding() {
+	c.effects = append(c.effects, c.stateMachine.Step(now, e)...)
+	if remaining == 0 && c.stateMachine.Holding() {
 		lost := candidate.Event{Kind: candidate.LeaseLost, Reason: fmt.Sprint(c.lease.Err())}
-		c.effects = append(c.effects, c.machine.Step(now, lost)...)
+		c.effects = append(c.effects, c.stateMachine.Step(now, lost)...)
 	}
 	l := c.leadership(at, remaining)
 	c.interruptWork(l)

@@ -16,7 +16,7 @@ func (c *Candidate) order(e candidate.Event) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.apply(candidate.Event{Kind: candidate.Tick})
-	if why := c.machine.Refusal(e); why != "" {
+	if why := c.stateMachine.Refusal(e); why != "" {
 		return &RefusedError{why}
 	}
 	c.apply(e)
@@ -103,7 +103,7 @@ func (c *Candidate) GracePeriod() time.Duration { return c.Ending().Grace }
 func (c *Candidate) Ending() Ending {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.machine.Ending()
+	return c.stateMachine.Ending()
 }
 
 // SetDeleted passes on what the Pod's own hook says, before its Drain, Retire or Resume. While the

@@ -11,7 +11,7 @@ import (
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
-// perform carries out the effects of the machine until there are none left.
+// perform carries out the effects of the state machine until there are none left.
 func (c *Candidate) perform(ctx context.Context) {
 	for {
 		c.mu.Lock()
@@ -76,7 +76,7 @@ func (c *Candidate) release(ctx context.Context, e candidate.Effect) {
 		c.step(candidate.Event{Kind: candidate.Done, Job: e.Job, Failed: true})
 		return
 	}
-	lease := c.lease     // contend sets it before the machine releases it
+	lease := c.lease     // contend sets it before the state machine releases it
 	lease.StartRelease() // before the goroutine below starts, because a standby waits for it
 	c.start(ctx, e, "release not confirmed: a standby may have to wait until the lease expires",
 		func(ctx context.Context) (uint64, error) { return 0, lease.Release(ctx) })
@@ -116,8 +116,8 @@ func (c *Candidate) event(e Event) {
 	}
 }
 
-// start runs a job in the background, and passes its result to the machine. The job may return a
-// fencing token.
+// start runs a job in the background, and passes its result to the state machine. The job may
+// return a fencing token.
 func (c *Candidate) start(
 	ctx context.Context, e candidate.Effect, failure string, do func(context.Context) (uint64, error),
 ) {
@@ -138,7 +138,7 @@ func (c *Candidate) contend(ctx context.Context) *redlock.Lease {
 	lease, err := c.contender.Acquire(ctx)
 	if err != nil {
 		e := candidate.Event{Kind: candidate.ContendingEnded}
-		if ctx.Err() == nil { // otherwise the machine stopped the contending
+		if ctx.Err() == nil { // otherwise the state machine stopped the contending
 			_, e.Ran = errors.AsType[*redlock.RanError](err)
 			e.Reason = err.Error()
 			c.cfg.Log.Info("lease not acquired", "reason", e.Reason)
@@ -153,8 +153,8 @@ func (c *Candidate) contend(ctx context.Context) *redlock.Lease {
 	return lease
 }
 
-// awaitEnd steps the machine when the lease ends, unless ctx ends first. That ends the term, and
-// the contexts of Lead's function. It calls no code of the user, so it works while the log or a
+// awaitEnd steps the state machine when the lease ends, unless ctx ends first. That ends the term,
+// and the contexts of Lead's function. It calls no code of the user, so it works while the log or a
 // callback blocks the loop.
 func (c *Candidate) awaitEnd(ctx context.Context, lease *redlock.Lease) {
 	for left := lease.Remaining(); left > 0; left = lease.Remaining() {
@@ -174,15 +174,15 @@ func (c *Candidate) renew(ctx context.Context, lease *redlock.Lease) {
 }
 
 // observe checks the workload and the nodes, because neither reports its changes. It passes the
-// result to the machine. It returns an error if too many nodes are ineligible for a quorum, unless
-// a quorum has answered before.
+// result to the state machine. It returns an error if too many nodes are ineligible for a quorum,
+// unless a quorum has answered before.
 func (c *Candidate) observe() error {
 	nodes, quorum := c.contender.Nodes(), c.locker.SinceQuorum()
 	c.mu.Lock()
 	now, e := c.locker.Now(), candidate.Event{Kind: candidate.Observed}
 	if w := c.cfg.Workload; w != nil {
 		e.Workload.State, e.Workload.Reason = w.Obstacle()
-		e.Stopped = c.machine.Phase() == candidate.Stopping && w.Stopped(c.stopSince)
+		e.Stopped = c.stateMachine.Phase() == candidate.Stopping && w.Stopped(c.stopSince)
 	}
 	if c.cfg.Commands != nil && c.cfg.Commands.Frozen() {
 		e.Workload.State, e.Workload.Reason = StateNoCommand, "podlease exec does not answer: it is frozen or suspended"
@@ -197,10 +197,10 @@ func (c *Candidate) observe() error {
 	conflict := view.Obstacle == redlock.Conflict
 	newConflict := conflict && !c.conflict
 	c.conflict = conflict
-	wasActive := c.machine.Phase() == candidate.Active
+	wasActive := c.stateMachine.Phase() == candidate.Active
 	failed := !c.apply(e).Active() && wasActive && e.Workload.Reason != ""
-	events := c.watch.events(now, nodes, quorum, c.machine.Holding())
-	idle, seenQuorum := c.machine.Idle(), c.watch.seenQuorum
+	events := c.watch.events(now, nodes, quorum, c.stateMachine.Holding())
+	idle, seenQuorum := c.stateMachine.Idle(), c.watch.seenQuorum
 	c.mu.Unlock()
 	for _, e := range events {
 		c.event(e)

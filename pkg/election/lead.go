@@ -89,7 +89,7 @@ func (c *Candidate) workIfActive(
 	return ctx.Err() != nil && (err == nil || errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))), err
 }
 
-// beginWork returns the leadership. If that is active, the machine now waits for the work.
+// beginWork returns the leadership. If that is active, the state machine now waits for the work.
 func (c *Candidate) beginWork(cancelWork, cancelLease context.CancelCauseFunc) Leadership {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,7 +111,7 @@ func (c *Candidate) endWork() {
 // interruptWork ends the context of the work unless the candidate is active, and its LeaseContext
 // unless the candidate holds the lease. It needs the mutex.
 func (c *Candidate) interruptWork(l Leadership) {
-	if c.cancelLease != nil && !c.machine.Holding() {
+	if c.cancelLease != nil && !c.stateMachine.Holding() {
 		c.cancelLease(c.lease.Err())
 		c.cancelLease = nil
 	}

@@ -35,7 +35,7 @@ type Orders struct {
 	Rest time.Duration
 }
 
-// startEvent passes the orders from before a restart to the machine.
+// startEvent passes the orders from before a restart to the state machine.
 func (c *Candidate) startEvent() candidate.Event {
 	e := candidate.Event{Kind: candidate.Start}
 	if r := c.cfg.Restart; r != nil {

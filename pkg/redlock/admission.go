@@ -31,7 +31,7 @@ func (a *admission) leave(q *queue) {
 // view says why the backlog waits.
 func (a *admission) view(now time.Duration) View {
 	for q := range a.admitted {
-		if m := q.current.machine; m.listening {
+		if m := q.current.stateMachine; m.listening {
 			return m.whyWaiting(now)
 		}
 	}
@@ -40,7 +40,7 @@ func (a *admission) view(now time.Duration) View {
 
 // needsAdmission reports whether a turn keeps its place: during its first attempt, and while the
 // nodes can grant no lock at all. A wait for one lock must not delay the callers of others.
-func (m *machine) needsAdmission(now time.Duration) bool {
+func (m *lockStateMachine) needsAdmission(now time.Duration) bool {
 	if m.state != stateWatching {
 		return m.state == stateProbing || m.state == stateContending
 	}

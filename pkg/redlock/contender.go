@@ -16,17 +16,17 @@ type Contender struct {
 	locker *Locker
 
 	// Guarded by the Locker's mutex.
-	machine     *machine
-	lease       *Lease                  // the current lease, or nil
-	callers     int                     // calls of Acquire that wait for the lease
-	turn        turn                    // only for Locker.Acquire
-	onLeaseEnd  context.CancelCauseFunc // only for Locker.Do
-	waiters     []*waiter
-	rounds      []Round // for Options.OnRound
-	timer       *time.Timer
-	wakesAt     time.Duration // when the timer fires, or never
-	channel     string        // where the driver listens for release notices, or empty
-	unsubscribe context.CancelFunc
+	stateMachine *lockStateMachine
+	lease        *Lease                  // the current lease, or nil
+	callers      int                     // calls of Acquire that wait for the lease
+	turn         turn                    // only for Locker.Acquire
+	onLeaseEnd   context.CancelCauseFunc // only for Locker.Do
+	waiters      []*waiter
+	rounds       []Round // for Options.OnRound
+	timer        *time.Timer
+	wakesAt      time.Duration // when the timer fires, or never
+	channel      string        // where the driver listens for release notices, or empty
+	unsubscribe  context.CancelFunc
 }
 
 // View describes the lock. It comes from the last replies of the nodes, so it may be up to a TTL
@@ -68,7 +68,7 @@ const (
 // NewContender returns a contender for a lock.
 func (l *Locker) NewContender(lock string) *Contender {
 	return &Contender{
-		locker: l, machine: newMachine(&l.servers, lock, l.keys(lock)), wakesAt: never,
+		locker: l, stateMachine: newLockStateMachine(&l.servers, lock, l.keys(lock)), wakesAt: never,
 	}
 }
 
@@ -79,7 +79,7 @@ func (l *Locker) NewContender(lock string) *Contender {
 // requests. Each gets a lease of its own.
 func (l *Locker) Acquire(ctx context.Context, lock string) (*Lease, error) {
 	c := l.NewContender(lock)
-	if err := l.checkKeys(lock, c.machine.keys); err != nil {
+	if err := l.checkKeys(lock, c.stateMachine.keys); err != nil {
 		return nil, err
 	}
 	l.enqueue(c, ctx.Done())
@@ -93,18 +93,18 @@ func (l *Locker) Acquire(ctx context.Context, lock string) (*Lease, error) {
 func (c *Contender) Acquire(ctx context.Context) (*Lease, error) { return c.acquire(ctx, eventContend) }
 
 func (c *Contender) acquire(ctx context.Context, how eventKind) (*Lease, error) {
-	if err := c.locker.checkKeys(c.machine.lock, c.machine.keys); err != nil {
+	if err := c.locker.checkKeys(c.stateMachine.lock, c.stateMachine.keys); err != nil {
 		return nil, err
 	}
 	c.step(event{kind: how})
 	return c.await(ctx)
 }
 
-// await waits until the machine has the lease or has given up.
+// await waits until the state machine has the lease or has given up.
 func (c *Contender) await(ctx context.Context) (lease *Lease, err error) {
 	stopped := c.wait(ctx, func() bool {
-		lease, err = c.lease, c.machine.err
-		return lease != nil || c.machine.state == stateIdle && c.turn.place == nil
+		lease, err = c.lease, c.stateMachine.err
+		return lease != nil || c.stateMachine.state == stateIdle && c.turn.place == nil
 	})
 	if stopped != nil || errors.Is(err, ErrClosed) {
 		err = c.waitError(cmp.Or(stopped, ErrClosed))
@@ -120,13 +120,13 @@ func (c *Contender) await(ctx context.Context) (lease *Lease, err error) {
 }
 
 func (c *Contender) waitError(stopped error) error {
-	view := c.machine.whyWaiting
+	view := c.stateMachine.whyWaiting
 	if q := c.turn.queue; q != nil {
 		view = q.view
 	}
 	var v View
 	c.query(func(now time.Duration) { v = view(now) })
-	return &WaitError{Lock: c.machine.lock, Obstacle: v.Obstacle, Reason: v.Reason, Err: stopped}
+	return &WaitError{Lock: c.stateMachine.lock, Obstacle: v.Obstacle, Reason: v.Reason, Err: stopped}
 }
 
 // SetPriority sets how soon this candidate contends when the lock becomes available. With 0 it
@@ -149,18 +149,18 @@ func (c *Contender) Probe() { c.step(event{kind: eventProbe}) }
 
 // View returns what the candidate knows of the lock.
 func (c *Contender) View() (v View) {
-	c.query(func(now time.Duration) { v = c.machine.view(now) })
+	c.query(func(now time.Duration) { v = c.stateMachine.view(now) })
 	return v.withDeprecated()
 }
 
 // Nodes describes each node, in the configured order.
 func (c *Contender) Nodes() (nodes []NodeStatus) {
-	c.query(func(now time.Duration) { nodes = c.machine.nodes(now) })
+	c.query(func(now time.Duration) { nodes = c.stateMachine.nodes(now) })
 	return nodes
 }
 
 // Attempts returns how many attempts to acquire the lease there were, by result.
 func (c *Contender) Attempts() (n map[Result]uint64) {
-	c.query(func(time.Duration) { n = maps.Clone(c.machine.tally) })
+	c.query(func(time.Duration) { n = maps.Clone(c.stateMachine.tally) })
 	return n
 }

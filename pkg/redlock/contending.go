@@ -28,7 +28,7 @@ type attempt struct {
 
 // contend starts an attempt. If the clocks of a quorum are unknown, no fencing token can be
 // proposed, so the nodes are probed first (rule 16).
-func (m *machine) contend(now time.Duration, why cause) bool {
+func (m *lockStateMachine) contend(now time.Duration, why cause) bool {
 	m.attemptBegan = now
 	if !m.servers.opt.NoFencing && !m.servers.clocksKnown() {
 		m.become(stateProbing, causeNoClocks)
@@ -38,7 +38,7 @@ func (m *machine) contend(now time.Duration, why cause) bool {
 	return m.beginAttempt(now, why)
 }
 
-func (m *machine) beginAttempt(now time.Duration, why cause) bool {
+func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 	opt := &m.servers.opt
 	m.ballot = newBallot(len(m.peers), opt.TTL, opt.StopBudget)
 	if !opt.NoFencing {
@@ -70,7 +70,7 @@ func (m *machine) beginAttempt(now time.Duration, why cause) bool {
 // firstNode returns the node that decides between many candidates, so that they do not split the
 // votes (rule 11). All candidates of a lock choose the same one, unless they disagree about which
 // nodes are slow or may grant the lock.
-func (m *machine) firstNode(now time.Duration) int {
+func (m *lockStateMachine) firstNode(now time.Duration) int {
 	s := &m.standby
 	if m.once || !s.crowded && !s.behind && s.failures == 0 {
 		return everyNode
@@ -86,7 +86,7 @@ func (m *machine) firstNode(now time.Duration) int {
 // decideFirst waits for the reply of the first node, and asks the other nodes if it votes for this
 // attempt. If it has voted for another candidate, that one acquires the lease. If it does not
 // answer, the next attempt begins at another node: requests to all nodes would add to an overload.
-func (m *machine) decideFirst(now time.Duration) bool {
+func (m *lockStateMachine) decideFirst(now time.Duration) bool {
 	a := &m.attempt
 	first := &m.peers[a.first]
 	switch {
@@ -105,13 +105,13 @@ func (m *machine) decideFirst(now time.Duration) bool {
 
 // hasFailed reports whether the owner of a node's key has had enough time to acquire the lease, but
 // is not known to have a quorum.
-func (m *machine) hasFailed(now time.Duration, p *peer) bool {
+func (m *lockStateMachine) hasFailed(now time.Duration, p *peer) bool {
 	return now >= p.ownerSince+m.servers.opt.NodeTimeout && m.showing(p.owner) < m.ballot.quorum
 }
 
 // expectHolder assumes that the owner of the first node's key also gets the votes of the other
 // nodes. The probes of a new token show whether it did (rule 15).
-func (m *machine) expectHolder(now time.Duration, first *peer) {
+func (m *lockStateMachine) expectHolder(now time.Duration, first *peer) {
 	for i := range m.peers {
 		p := &m.peers[i]
 		if p.err != nil || p.mustWait(now) {
@@ -126,7 +126,7 @@ func (m *machine) expectHolder(now time.Duration, first *peer) {
 
 // decideProbing begins the attempt when all nodes have answered. A quorum of answers is not enough:
 // the last node may store a higher fencing token.
-func (m *machine) decideProbing(now time.Duration) bool {
+func (m *lockStateMachine) decideProbing(now time.Duration) bool {
 	if m.count(func(p *peer) bool { return p.probing }) > 0 && !m.due(now, m.attemptBegan+m.servers.opt.NodeTimeout) {
 		return false
 	}
@@ -142,7 +142,7 @@ func (m *machine) decideProbing(now time.Duration) bool {
 }
 
 // decideContending wins, continues or withdraws the attempt, depending on the replies so far.
-func (m *machine) decideContending(now time.Duration) bool {
+func (m *lockStateMachine) decideContending(now time.Duration) bool {
 	a := &m.attempt
 	holding := m.ballot.holding(now)
 	switch {
@@ -174,7 +174,7 @@ func (m *machine) decideContending(now time.Duration) bool {
 }
 
 // missesVotes reports whether some node did not grant its vote, or no more replies can come.
-func (m *machine) missesVotes() bool {
+func (m *lockStateMachine) missesVotes() bool {
 	return !m.takesPending() || m.count(func(p *peer) bool {
 		return p.take.err != nil || p.take.outcome != 0 && !p.take.outcome.grants()
 	}) > 0
@@ -183,7 +183,7 @@ func (m *machine) missesVotes() bool {
 // losePatience stops waiting for late replies. It asks the nodes that still had the old holder's
 // key once more, because their release notices may be lost. Otherwise the next attempt would start
 // only when that key expires.
-func (m *machine) losePatience(now time.Duration) {
+func (m *lockStateMachine) losePatience(now time.Duration) {
 	m.attempt.patient = false
 	for i := range m.peers {
 		if r := m.peers[i].take.refuser(); r != "" && r == m.attempt.releasedBy {
@@ -193,7 +193,7 @@ func (m *machine) losePatience(now time.Duration) {
 }
 
 // askMissing asks every node again whose vote is missing and that has not refused.
-func (m *machine) askMissing(now time.Duration) {
+func (m *lockStateMachine) askMissing(now time.Duration) {
 	for i := range m.peers {
 		if m.wantsVote(now, i) && !m.peers[i].take.refused() {
 			m.ask(now, i)
@@ -202,7 +202,7 @@ func (m *machine) askMissing(now time.Duration) {
 }
 
 // wantsVote reports whether node i's vote is missing or carries an old fencing token.
-func (m *machine) wantsVote(now time.Duration, i int) bool {
+func (m *lockStateMachine) wantsVote(now time.Duration, i int) bool {
 	v := m.ballot.votes[i]
 	return now >= v.until || v.fence < m.ballot.proposal
 }
@@ -211,7 +211,7 @@ func (m *machine) wantsVote(now time.Duration, i int) bool {
 //
 // If another candidate has a vote, the attempt does not wait for a node that failed or is late. Its
 // own votes would only keep the other candidate from a quorum.
-func (m *machine) possibleVotes(now time.Duration) int {
+func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 	rival := m.hasRival(now)
 	votes := 0
 	for i := range m.peers {
@@ -233,7 +233,7 @@ func (m *machine) possibleVotes(now time.Duration) int {
 // hasRival reports whether a node's vote belongs to another attempt, which may be an old one of
 // this candidate. An attempt that has failed is no rival: if its candidate crashed, its votes stay
 // until they expire.
-func (m *machine) hasRival(now time.Duration) bool {
+func (m *lockStateMachine) hasRival(now time.Duration) bool {
 	return m.count(func(p *peer) bool {
 		t := &p.take
 		return !t.pending && t.err == nil && t.outcome == Held && !m.outdated(t) && !m.hasFailed(now, p)
@@ -242,7 +242,7 @@ func (m *machine) hasRival(now time.Duration) bool {
 
 // outdated reports whether a node refused because of the old holder's key. The release of that key
 // may still be on its way (rule 15).
-func (m *machine) outdated(t *take) bool {
+func (m *lockStateMachine) outdated(t *take) bool {
 	return m.attempt.patient && t.outcome == Held && t.refusedBy != "" && t.refusedBy == m.attempt.releasedBy
 }
 
@@ -250,7 +250,7 @@ func (m *machine) outdated(t *take) bool {
 // show whether there is a holder, or whether several candidates split the votes. An attempt without
 // votes blocks no other candidate while it waits. Only TryAcquire waits for late nodes: after split
 // votes, a new attempt elects a holder sooner.
-func (m *machine) wantsToKnowHolder(now time.Duration) bool {
+func (m *lockStateMachine) wantsToKnowHolder(now time.Duration) bool {
 	if m.ballot.validVotes(now) > 0 || !m.attempt.patient && !m.once {
 		return false
 	}
@@ -261,17 +261,17 @@ func (m *machine) wantsToKnowHolder(now time.Duration) bool {
 }
 
 // topRefuser returns the token because of which most nodes refused this attempt.
-func (m *machine) topRefuser() (owner string, nodes int) {
+func (m *lockStateMachine) topRefuser() (owner string, nodes int) {
 	return m.top(func(p *peer) string { return p.take.refuser() })
 }
 
 // refusedInConflict reports whether a node refused because of a candidate whose settings conflict
 // with this candidate's (rules 3 and 20).
-func (m *machine) refusedInConflict() bool {
+func (m *lockStateMachine) refusedInConflict() bool {
 	return m.count(func(p *peer) bool { return p.conflict != "" && p.take.refuser() == p.owner }) > 0
 }
 
-func (m *machine) win(now time.Duration) {
+func (m *lockStateMachine) win(now time.Duration) {
 	m.err = nil
 	m.standby, m.renewal, m.wasHolder = standby{}, renewal{}, true
 	m.become(stateHolding, causeWon)
@@ -279,7 +279,7 @@ func (m *machine) win(now time.Duration) {
 }
 
 // withdraw ends the attempt, and releases its votes without a notice (rule 11).
-func (m *machine) withdraw(now time.Duration, why string) bool {
+func (m *lockStateMachine) withdraw(now time.Duration, why string) bool {
 	result := m.attemptResult()
 	m.standby.lastFailure = failure{result, why, m.takeErrors()}
 	m.standby.crowded = m.standby.crowded || result == ResultSplit
@@ -303,7 +303,7 @@ func (m *machine) withdraw(now time.Duration, why string) bool {
 }
 
 // giveUp waits for the next attempt. After TryAcquire there is none, so it sets the error.
-func (m *machine) giveUp(now time.Duration, c cause, why string) bool {
+func (m *lockStateMachine) giveUp(now time.Duration, c cause, why string) bool {
 	if m.once {
 		m.err = m.whyNot(now, why)
 		m.become(stateIdle, causeOnce)
@@ -314,7 +314,7 @@ func (m *machine) giveUp(now time.Duration, c cause, why string) bool {
 }
 
 // attemptResult says how an attempt that did not win ended.
-func (m *machine) attemptResult() Result {
+func (m *lockStateMachine) attemptResult() Result {
 	answered := m.count(func(p *peer) bool { return p.take.err == nil && p.take.outcome != 0 })
 	switch _, nodes := m.topRefuser(); {
 	case nodes >= m.ballot.quorum, nodes > 0 && m.attempt.first != everyNode:
@@ -327,7 +327,7 @@ func (m *machine) attemptResult() Result {
 
 // backOff delays the next attempt by a random time (rule 11). The limit doubles with each attempt
 // that fails although there is no holder, from four round trips up to a renew interval.
-func (m *machine) backOff(now time.Duration) {
+func (m *lockStateMachine) backOff(now time.Duration) {
 	s := &m.standby
 	trip := max(m.servers.roundTrip(), 50*time.Microsecond)
 	s.backoff = now + m.randomWait(min(4*trip<<min(s.failures, 12), m.servers.opt.RenewInterval))
@@ -335,7 +335,7 @@ func (m *machine) backOff(now time.Duration) {
 }
 
 // report records the result and the duration of an attempt, including its probes.
-func (m *machine) report(now time.Duration, r Result) {
+func (m *lockStateMachine) report(now time.Duration, r Result) {
 	m.tally[r]++
 	m.out.rounds = append(m.out.rounds, Round{Took: now - m.attemptBegan, Result: r})
 }

@@ -40,7 +40,7 @@ func TestAnOldProposalDoesNotUndercutAnExpiredCounter(t *testing.T) {
 	slow.clock.rate = -0.004
 	for i, c := range []*testCandidate{slow, other, slow} {
 		c.step(event{kind: eventContend})
-		w.in(time.Second, func() { c.step(event{kind: eventRelease, lease: c.machine.token}) })
+		w.in(time.Second, func() { c.step(event{kind: eventRelease, lease: c.stateMachine.token}) })
 		if err := w.run([]time.Duration{24 * time.Hour, time.Minute, time.Minute}[i]); err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ func (l *Locker) Contest(lock string) *Contest { return l.NewContender(lock) }
 // Deprecated: Use [Contender.Probe], which does not wait.
 func (c *Contender) Look(ctx context.Context) {
 	c.Probe()
-	_ = c.wait(ctx, func() bool { return c.machine.count(func(p *peer) bool { return p.probing }) == 0 })
+	_ = c.wait(ctx, func() bool { return c.stateMachine.count(func(p *peer) bool { return p.probing }) == 0 })
 }
 
 // TTL returns how long a lease lasts without renewal.
@@ -39,7 +39,7 @@ func (l *Locker) Nodes() []NodeStatus { return l.NewContender("").Nodes() }
 //
 // Deprecated: Use [Lease.Remaining], which ends a stop budget earlier.
 func (le *Lease) Deadline() (deadline time.Duration) {
-	m := le.contender.machine
+	m := le.contender.stateMachine
 	le.contender.query(func(time.Duration) {
 		if m.token == le.token {
 			deadline = m.ballot.deadline()
@@ -55,7 +55,7 @@ func (le *Lease) Votes() []bool {
 	votes := make([]bool, le.contender.locker.Size())
 	le.contender.query(func(now time.Duration) {
 		for i := range votes {
-			votes[i] = le.ended == nil && le.contender.machine.ballot.isValid(i, now)
+			votes[i] = le.ended == nil && le.contender.stateMachine.ballot.isValid(i, now)
 		}
 	})
 	return votes
@@ -93,7 +93,7 @@ type countedError struct {
 func (e countedError) Unwrap() []error { return []error{e.error, e.votes} }
 
 // withQuorumError lets errors.As find a QuorumError for the round that began at the given time.
-func (m *machine) withQuorumError(err error, began time.Duration, reason string) error {
+func (m *lockStateMachine) withQuorumError(err error, began time.Duration, reason string) error {
 	q := &QuorumError{Lock: m.lock, Needed: Quorum(len(m.peers)), Size: len(m.peers), Reason: reason}
 	q.Got = m.ballot.validVotes(began + m.ballot.life - 1) // votes of earlier rounds have expired by then
 	for i := range m.peers {

@@ -11,5 +11,5 @@ func TestDiagramShowsTheTransitions(t *testing.T) {
 	for _, r := range transitions {
 		rows = append(rows, diagram.Transition{From: r.from.String(), To: r.to.String(), When: string(r.when)})
 	}
-	diagram.Check(t, "../../docs/architecture.md", "lock machine", rows)
+	diagram.Check(t, "../../docs/architecture.md", "lock state machine", rows)
 }

@@ -53,5 +53,5 @@ func (le *Lease) interruption() error {
 // timeout bounds the wait.
 func (le *Lease) releaseAtQuorum(ctx context.Context) {
 	le.StartRelease()
-	_ = le.contender.wait(ctx, func() bool { return le.contender.machine.releasedAtQuorum(le.token) })
+	_ = le.contender.wait(ctx, func() bool { return le.contender.stateMachine.releasedAtQuorum(le.token) })
 }

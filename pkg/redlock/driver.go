@@ -31,25 +31,25 @@ type waiter struct {
 	wake chan struct{}
 }
 
-// step passes an event to the machine, and carries out its output.
+// step passes an event to the state machine, and carries out its output.
 func (c *Contender) step(e event) {
 	if c.apply(e, nil) {
 		c.act()
 	}
 }
 
-// query calls read with the current state of the machine. It may be the first call to notice that
-// the lease has ended. Another goroutine then sends the requests, because the caller may hold a
-// mutex.
+// query calls read while the state machine is up to date. It may be the first call to notice
+// that the lease has ended. Another goroutine then sends the requests, because the caller may hold
+// a mutex.
 func (c *Contender) query(read func(now time.Duration)) {
 	if c.apply(event{kind: eventTick}, read) {
 		go c.act()
 	}
 }
 
-// apply steps the machine, and reports whether act has something to do.
+// apply steps the state machine, and reports whether act has something to do.
 func (c *Contender) apply(e event, read func(now time.Duration)) bool {
-	l, m := c.locker, c.machine
+	l, m := c.locker, c.stateMachine
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.lease != "" && e.lease != m.token {
@@ -68,9 +68,9 @@ func (c *Contender) apply(e event, read func(now time.Duration)) bool {
 	return l.open > open || len(c.rounds) > 0 || c.wantsTimer() || c.wantsNotices()
 }
 
-// advance steps the machine, and stores its output for act. It needs the mutex.
+// advance steps the state machine, and stores its output for act. It needs the mutex.
 func (c *Contender) advance(now time.Duration, e event) {
-	l, m := c.locker, c.machine
+	l, m := c.locker, c.stateMachine
 	e.kind = c.countCallers(e.kind)
 	_, _ = rand.Read(e.random[:]) // it never fails
 	m.closing = l.ctx.Err() != nil
@@ -87,8 +87,8 @@ func (c *Contender) advance(now time.Duration, e event) {
 	c.wakeWaiters()
 }
 
-// countCallers returns the event for the machine: it stops contending only when its last caller
-// leaves. It needs the mutex.
+// countCallers returns the event for the state machine: it stops contending only when its last
+// caller leaves. It needs the mutex.
 func (c *Contender) countCallers(kind eventKind) eventKind {
 	if kind == eventContend || kind == eventTry {
 		c.callers++
@@ -111,10 +111,10 @@ func (c *Contender) post(now time.Duration, sends []send) {
 	c.locker.open += len(sends)
 }
 
-// noteLease creates the Lease when the machine acquires it, and marks it as ended when the machine
-// loses it. It needs the mutex.
+// noteLease creates the Lease when the state machine acquires it, and marks it as ended when the
+// state machine loses it. It needs the mutex.
 func (c *Contender) noteLease() {
-	m := c.machine
+	m := c.stateMachine
 	switch holding := m.state == stateHolding; {
 	case holding && c.lease == nil:
 		c.lease = &Lease{contender: c, token: m.token, fence: m.ballot.proposal}
@@ -219,16 +219,16 @@ func (l *Locker) finish() {
 
 // wantsTimer reports whether the timer is missing, too late, or no longer needed.
 func (c *Contender) wantsTimer() bool {
-	at := c.machine.wake
+	at := c.stateMachine.wake
 	return at < c.wakesAt || at == never && c.wakesAt != never
 }
 
-// setTimer sets the timer for the machine's next step. It needs the mutex.
+// setTimer sets the timer for the state machine's next step. It needs the mutex.
 func (c *Contender) setTimer() {
 	if !c.wantsTimer() || c.locker.ctx.Err() != nil {
 		return
 	}
-	c.wakesAt = c.machine.wake
+	c.wakesAt = c.stateMachine.wake
 	wait := c.wakesAt - c.locker.opt.Clock()
 	switch {
 	case c.wakesAt == never:
@@ -248,14 +248,14 @@ func (c *Contender) onTimer() {
 }
 
 // wantsNotices reports whether the subscriptions have to begin, to end, or to change.
-func (c *Contender) wantsNotices() bool { return c.machine.channel() != c.channel }
+func (c *Contender) wantsNotices() bool { return c.stateMachine.channel() != c.channel }
 
-// unsubscribeDelay is how long subscriptions stay open after the machine no longer needs them.
-// Closing them at once would delay a caller that has just acquired the lease.
+// unsubscribeDelay is how long subscriptions stay open after the state machine no longer needs
+// them. Closing them at once would delay a caller that has just acquired the lease.
 const unsubscribeDelay = 10 * time.Millisecond
 
-// followNotices subscribes to release notices at every node, on the channel that the machine wants.
-// It needs the mutex.
+// followNotices subscribes to release notices at every node, on the channel that the state machine
+// wants. It needs the mutex.
 func (c *Contender) followNotices() {
 	if !c.wantsNotices() {
 		return
@@ -264,13 +264,13 @@ func (c *Contender) followNotices() {
 		time.AfterFunc(unsubscribeDelay, c.unsubscribe)
 		c.unsubscribe = nil
 	}
-	c.channel = c.machine.channel()
+	c.channel = c.stateMachine.channel()
 	if c.channel == "" {
 		return
 	}
 	l, channel := c.locker, c.channel
 	var ctx context.Context
-	ctx, c.unsubscribe = context.WithCancel(l.ctx) //nolint:gosec // called above, when the machine wants no notices
+	ctx, c.unsubscribe = context.WithCancel(l.ctx) //nolint:gosec // called above, when no notices are needed
 	l.open += len(l.nodes)
 	for i, node := range l.nodes {
 		go func() {

@@ -50,13 +50,13 @@ type happening struct {
 
 // explorer is a candidate and its messages.
 type explorer struct {
-	name     string
-	servers  servers
-	machine  machine
-	messages []message
-	frozen   bool
-	attempts int    // how many attempts it may still make
-	over     string // the lease that has ended
+	name         string
+	servers      servers
+	stateMachine lockStateMachine
+	messages     []message
+	frozen       bool
+	attempts     int    // how many attempts it may still make
+	over         string // the lease that has ended
 }
 
 // message is a request on its way, or its reply.
@@ -80,7 +80,7 @@ func explore(b bounds) *course {
 			TTL: ttl, StopBudget: b.stop, Quarantine: b.quarantine, Identity: e.name,
 			RenewInterval: time.Second, NodeTimeout: time.Second,
 		})
-		e.machine = *newMachine(&e.servers, "orders", Keys{Fence: "fence"})
+		e.stateMachine = *newLockStateMachine(&e.servers, "orders", Keys{Fence: "fence"})
 		for i := range c.nodes { // the candidate knows the clocks of its nodes
 			r, _ := c.nodes[i].execute(c.now, Request{Op: OpProbe, Quarantine: b.quarantine, Unseen: true}, nil)
 			e.servers.answered(i, "fence", c.now, c.now, r)
@@ -100,7 +100,7 @@ func (c *course) change(k int, what string, f func(*course, *explorer)) *course 
 	}
 	e := *c.candidates[k]
 	e.servers.histories, e.servers.fences = slices.Clone(e.servers.histories), maps.Clone(e.servers.fences)
-	m := &e.machine
+	m := &e.stateMachine
 	m.servers, m.out, m.tally = &e.servers, output{}, map[Result]uint64{}
 	m.peers, m.ballot.votes = slices.Clone(m.peers), slices.Clone(m.ballot.votes)
 	for i := range m.peers {
@@ -119,17 +119,17 @@ func (c *course) step(e *explorer, ev event) {
 	for i := range ev.random { // each attempt has its own token; all its digits are the same
 		ev.random[i] = byte(17 * (1 + 4*int(e.name[0]-'a') + e.attempts))
 	}
-	out := e.machine.step(c.now, ev)
+	out := e.stateMachine.step(c.now, ev)
 	for _, s := range out.sends {
 		s.request.NotAfter = 0 // without rule 12, the nodes accept late requests too
 		e.messages = append(e.messages, message{send: s})
 	}
 	for _, t := range out.changes {
 		if !slices.Contains(transitions, t) {
-			c.wrong = e.machine.err.Error()
+			c.wrong = e.stateMachine.err.Error()
 		}
 		if t.to == stateHolding {
-			if f := e.machine.ballot.proposal; f <= c.highest {
+			if f := e.stateMachine.ballot.proposal; f <= c.highest {
 				c.wrong = "a term has no higher fencing token than all earlier terms"
 			} else {
 				c.highest = f
@@ -142,16 +142,16 @@ func (c *course) step(e *explorer, ev event) {
 
 // judge checks the rules after a step of e.
 func (c *course) judge(e *explorer) {
-	m := &e.machine
+	m := &e.stateMachine
 	holding := m.holding(c.now)
 	switch {
 	case m.wake <= c.now:
-		c.wrong = "a machine sets its timer to a time in the past"
+		c.wrong = "a state machine sets its timer to a time in the past"
 	case holding && e.over == m.token:
 		c.wrong = "a candidate is active again under a lease that ended"
 	}
 	for _, o := range c.candidates {
-		if holding && o.name != e.name && o.machine.holding(c.now) {
+		if holding && o.name != e.name && o.stateMachine.holding(c.now) {
 			c.wrong = "two candidates hold the lock"
 		}
 	}
@@ -166,7 +166,7 @@ func (c *course) next(visit func(*course)) {
 			visit(c.change(k, "thaws", func(_ *course, e *explorer) { e.frozen = false }))
 			continue
 		}
-		if e.machine.wake <= c.now {
+		if e.stateMachine.wake <= c.now {
 			busy = true
 			visit(c.change(k, "is woken", func(n *course, e *explorer) { n.step(e, event{kind: eventTick}) }))
 		}
@@ -185,7 +185,7 @@ func (c *course) next(visit func(*course)) {
 		visit(c.change(-1, "a second passes", func(n *course, _ *explorer) {
 			n.now += time.Second
 			for k, e := range n.candidates {
-				m := &e.machine
+				m := &e.stateMachine
 				if !e.frozen && m.state == stateContending && c.now > m.attempt.takesBegan+attemptTimeouts*time.Second {
 					n.wrong = "an attempt without a quorum does not end"
 				}
@@ -202,7 +202,7 @@ func (c *course) next(visit func(*course)) {
 
 // commands visits the courses in which the candidate gets a command, or freezes.
 func (c *course) commands(k int, e *explorer, visit func(*course)) {
-	m := &e.machine
+	m := &e.stateMachine
 	if m.state == stateIdle && m.token == "" && e.attempts > 0 {
 		visit(c.change(k, "tries to acquire the lock", func(n *course, e *explorer) {
 			n.step(e, event{kind: eventTry})
@@ -344,9 +344,9 @@ func (c *course) numbers() []uint64 {
 		f = append(f, c.nodes[i].fence)
 	}
 	for _, e := range c.candidates {
-		f = append(f, e.machine.ballot.proposal, e.servers.fences["fence"])
+		f = append(f, e.stateMachine.ballot.proposal, e.servers.fences["fence"])
 		for i := range c.nodes {
-			f = append(f, e.machine.ballot.votes0(i).fence, e.machine.peers[i].take.fence)
+			f = append(f, e.stateMachine.ballot.votes0(i).fence, e.stateMachine.peers[i].take.fence)
 		}
 		for _, g := range e.messages {
 			f = append(f, g.request.Fence, g.reply.Fence)
@@ -371,7 +371,7 @@ func (c *course) key() [2]uint64 {
 	w.put(c.restarts, c.faults)
 	w.fence(c.highest)
 	for _, e := range c.candidates {
-		m := &e.machine
+		m := &e.stateMachine
 		b, a, r := &m.ballot, &m.attempt, &m.renewal
 		w.put(int(m.state), e.attempts, b.quorum)
 		w.flags(e.frozen, b.wasHolding, b.dead, a.patient, r.keeping, r.running, e.over != "" && e.over == m.token)
@@ -400,14 +400,14 @@ func (c *course) column(i int, fences []uint64) string {
 	w.time(n.started - n.clock.offset + worldStart)
 	w.fence(n.fence)
 	for _, e := range c.candidates {
-		t, v, s := &e.machine.peers[i].take, e.machine.ballot.votes0(i), &e.servers.histories[i]
+		t, v, s := &e.stateMachine.peers[i].take, e.stateMachine.ballot.votes0(i), &e.servers.histories[i]
 		w.flags(t.pending, t.again, t.err != nil, t.lost, v.serverID == n.serverID, s.serverID == n.serverID)
 		w.put(int(t.outcome))
 		w.token(t.refusedBy)
 		w.fence(t.fence)
 		w.fence(v.fence)
 		w.time(max(v.until, c.now), s.since)
-		for _, r := range e.machine.peers[i].releases {
+		for _, r := range e.stateMachine.peers[i].releases {
 			w.token(r.token)
 			w.flags(r.err != nil, r.take.pending, r.take.mayHold(), r.notice != "")
 			w.time(r.retryAt, r.expires)

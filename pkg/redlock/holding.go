@@ -15,7 +15,7 @@ type renewal struct {
 }
 
 // keep renews the lease at every renew interval from now on.
-func (m *machine) keep(now time.Duration) {
+func (m *lockStateMachine) keep(now time.Duration) {
 	if m.state != stateHolding {
 		return
 	}
@@ -30,7 +30,7 @@ func (m *machine) keep(now time.Duration) {
 }
 
 // renew asks all nodes to extend the lease (rule 8). It does nothing during another renewal.
-func (m *machine) renew(now time.Duration) {
+func (m *lockStateMachine) renew(now time.Duration) {
 	if m.state != stateHolding || m.renewal.running {
 		return
 	}
@@ -39,9 +39,9 @@ func (m *machine) renew(now time.Duration) {
 }
 
 // decideHolding ends or starts a renewal, or ends the lease.
-func (m *machine) decideHolding(now time.Duration) bool {
+func (m *lockStateMachine) decideHolding(now time.Duration) bool {
 	r := &m.renewal
-	m.due(now, m.ballot.deadline()-m.ballot.stopBudget) // the driver steps the machine when the lease ends
+	m.due(now, m.ballot.deadline()-m.ballot.stopBudget) // the driver steps the state machine when the lease ends
 	switch {
 	case !m.ballot.holding(now):
 		m.lose(now)
@@ -61,18 +61,18 @@ func (m *machine) decideHolding(now time.Duration) bool {
 	return false
 }
 
-func (m *machine) endRenewal(now time.Duration, result Result, err error) {
+func (m *lockStateMachine) endRenewal(now time.Duration, result Result, err error) {
 	m.renewal.running, m.renewal.err = false, err
 	m.out.rounds = append(m.out.rounds, Round{Renewal: true, Took: now - m.renewal.began, Result: result})
 }
 
-func (m *machine) takesPending() bool {
+func (m *lockStateMachine) takesPending() bool {
 	return m.count(func(p *peer) bool { return p.take.pending }) > 0
 }
 
 // lose ends the lease for good (rule 9). It does not release the keys, because the workload must
 // stop first (rule 13). The keys stay until eventRelease, or until they expire.
-func (m *machine) lose(now time.Duration) {
+func (m *lockStateMachine) lose(now time.Duration) {
 	why := "it was not renewed in time"
 	if owner, _ := m.topRefuser(); owner != "" {
 		why = "a node holds the key of " + ownerName(owner)
@@ -84,14 +84,14 @@ func (m *machine) lose(now time.Duration) {
 	m.become(stateIdle, causeLost)
 }
 
-// holding reports whether the candidate holds the lease now. The caller must first step the machine
-// with the same now, so that the machine reports a lease that has just ended.
-func (m *machine) holding(now time.Duration) bool {
+// holding reports whether the candidate holds the lease now. The caller must first step the state
+// machine with the same now, so that the state machine reports a lease that has just ended.
+func (m *lockStateMachine) holding(now time.Duration) bool {
 	return m.state == stateHolding && m.ballot.holding(now)
 }
 
 // remaining returns how much longer the candidate holds the lease if no renewal succeeds.
-func (m *machine) remaining(now time.Duration) time.Duration {
+func (m *lockStateMachine) remaining(now time.Duration) time.Duration {
 	if !m.holding(now) {
 		return 0
 	}

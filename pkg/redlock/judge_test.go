@@ -37,7 +37,7 @@ func (j *judge) fail(w *world, format string, args ...any) {
 // check applies the rules to a step. When a second candidate becomes active, it takes a step, so
 // this check finds every moment with two active candidates.
 func (j *judge) check(w *world, c *testCandidate, changes []transition) {
-	m, s := c.machine, &c.activity
+	m, s := c.stateMachine, &c.activity
 	if wake := m.wake; wake <= c.stepped {
 		j.fail(w, "%s sets its timer to %v, but its clock already shows %v", c.name, wake, c.stepped)
 	}
@@ -70,7 +70,7 @@ func (j *judge) check(w *world, c *testCandidate, changes []transition) {
 // elected checks that each term has a higher fencing token than all earlier terms (rule 17).
 func (j *judge) elected(w *world, c *testCandidate) {
 	j.terms++
-	fence := c.machine.ballot.proposal
+	fence := c.stateMachine.ballot.proposal
 	if !c.opt.NoFencing && fence <= j.highest && !j.lenient {
 		j.fail(w, "%s has the fencing token %d, want one above %d", c.name, fence, j.highest)
 	}

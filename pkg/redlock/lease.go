@@ -20,7 +20,7 @@ type Lease struct {
 }
 
 // Lock returns the lock's name.
-func (le *Lease) Lock() string { return le.contender.machine.lock }
+func (le *Lease) Lock() string { return le.contender.stateMachine.lock }
 
 // Term returns a random and unique name for the term. It is not a secret.
 func (le *Lease) Term() string { return termOf(le.token) }
@@ -43,7 +43,7 @@ func (le *Lease) Holding() bool { return le.Remaining() > 0 }
 // Remaining returns how much longer the candidate holds the lease if no renewal succeeds. It
 // returns 0 after the end of the lease.
 func (le *Lease) Remaining() (left time.Duration) {
-	m := le.contender.machine
+	m := le.contender.stateMachine
 	le.contender.query(func(now time.Duration) {
 		if m.token == le.token {
 			left = m.remaining(now)
@@ -76,7 +76,7 @@ func (le *Lease) Renew(ctx context.Context) error {
 	var result error
 	le.step(eventRenew)
 	err := le.contender.wait(ctx, func() bool {
-		r := &le.contender.machine.renewal
+		r := &le.contender.stateMachine.renewal
 		if result = le.ended; result == nil {
 			result = r.err
 		}
@@ -98,7 +98,7 @@ func (le *Lease) Release(ctx context.Context) error {
 	le.StartRelease()
 	var result error
 	err := le.contender.wait(ctx, func() (done bool) {
-		done, result = le.contender.machine.releaseDone(le.token)
+		done, result = le.contender.stateMachine.releaseDone(le.token)
 		return done
 	})
 	if err != nil {

@@ -37,7 +37,7 @@ func (q *queue) announce() {
 	sends := make([]send, len(q.locker.nodes))
 	for i := range sends {
 		sends[i] = send{node: i, at: now, until: now + q.locker.opt.NodeTimeout, request: Request{
-			Op: OpRelease, Keys: w.from.machine.keys, Token: w.token, Notice: noticeReleased, Announce: true,
+			Op: OpRelease, Keys: w.from.stateMachine.keys, Token: w.token, Notice: noticeReleased, Announce: true,
 		}}
 	}
 	w.from.post(now, sends)

@@ -72,7 +72,7 @@ func (t *take) store(r Reply, err error) {
 
 // ask sends a take to node i. If another take is under way, ask repeats it after the reply, but
 // only if the proposed fencing token has changed.
-func (m *machine) ask(now time.Duration, i int) {
+func (m *lockStateMachine) ask(now time.Duration, i int) {
 	t := &m.peers[i].take
 	if t.pending {
 		t.again = t.again || t.fence != m.ballot.proposal
@@ -91,7 +91,7 @@ func (m *machine) ask(now time.Duration, i int) {
 	})
 }
 
-func (m *machine) askAll(now time.Duration) {
+func (m *lockStateMachine) askAll(now time.Duration) {
 	for i := range m.peers {
 		m.ask(now, i)
 	}
@@ -99,27 +99,27 @@ func (m *machine) askAll(now time.Duration) {
 
 // askAgain sends a take to node i because the state of the node has changed. If another take is
 // under way, its reply may be out of date, so askAgain sends a new one after the reply.
-func (m *machine) askAgain(now time.Duration, i int) {
+func (m *lockStateMachine) askAgain(now time.Duration, i int) {
 	t := &m.peers[i].take
 	t.again = t.pending
 	m.ask(now, i)
 }
 
-func (m *machine) probe(now time.Duration, i int) {
+func (m *lockStateMachine) probe(now time.Duration, i int) {
 	if p := &m.peers[i]; !p.probing {
 		p.probing = true
 		m.send(now, i, m.servers.opt.NodeTimeout, Request{Op: OpProbe, TTL: m.servers.opt.TTL})
 	}
 }
 
-func (m *machine) probeAll(now time.Duration) {
+func (m *lockStateMachine) probeAll(now time.Duration) {
 	for i := range m.peers {
 		m.probe(now, i)
 	}
 }
 
 // send adds a request to the step's output.
-func (m *machine) send(now time.Duration, i int, limit time.Duration, req Request) {
+func (m *lockStateMachine) send(now time.Duration, i int, limit time.Duration, req Request) {
 	req.Keys = m.keys
 	if req.Op != OpRelease {
 		m.servers.permit(i, now, now+limit, &req)
@@ -128,7 +128,7 @@ func (m *machine) send(now time.Duration, i int, limit time.Duration, req Reques
 }
 
 // onReply handles the reply to a request.
-func (m *machine) onReply(now time.Duration, e event) {
+func (m *lockStateMachine) onReply(now time.Duration, e event) {
 	i := e.sent.node
 	if e.err != nil {
 		m.servers.histories[i].fail(e.err)
@@ -155,7 +155,7 @@ func (m *machine) onReply(now time.Duration, e event) {
 }
 
 // onTakeReply counts the reply to a take of the current token, and sends another take if necessary.
-func (m *machine) onTakeReply(now time.Duration, e event) {
+func (m *lockStateMachine) onTakeReply(now time.Duration, e event) {
 	t := &m.peers[e.sent.node].take
 	t.store(e.reply, e.err)
 	again := t.again
@@ -174,13 +174,13 @@ func (m *machine) onTakeReply(now time.Duration, e event) {
 
 // refusedNeedlessly reports whether a mature server refused a take only because the take did not
 // name it as mature. That happens to the first take after the server has restarted unnoticed.
-func (m *machine) refusedNeedlessly(now time.Duration, e event) bool {
+func (m *lockStateMachine) refusedNeedlessly(now time.Duration, e event) bool {
 	return e.reply.Outcome == Absent && e.sent.request.MatureServerID != e.reply.ServerID &&
 		m.servers.histories[e.sent.node].mature(now, m.servers.opt.Quarantine)
 }
 
 // see stores what a reply shows about the lock. This includes replies to requests for an old token.
-func (m *machine) see(now time.Duration, e event) {
+func (m *lockStateMachine) see(now time.Duration, e event) {
 	i, r := e.sent.node, e.reply
 	p := &m.peers[i]
 	if p.err == nil && e.err != nil {
@@ -214,19 +214,19 @@ func (m *machine) see(now time.Duration, e event) {
 	}
 }
 
-func (m *machine) neverExpires(i int) error {
+func (m *lockStateMachine) neverExpires(i int) error {
 	return fmt.Errorf("node %s: key %q never expires: no Redlock client leaves such a key: "+
 		"find out what wrote it, and delete it if nothing holds the lock", m.servers.names[i], m.keys.Lock)
 }
 
 // topOwner returns the token in the last reply of most nodes, and the number of these nodes.
-func (m *machine) topOwner() (owner string, nodes int) {
+func (m *lockStateMachine) topOwner() (owner string, nodes int) {
 	return m.top(func(p *peer) string { return p.owner })
 }
 
 // top returns the most frequent token, and how many nodes have it. named returns the token of one
 // node.
-func (m *machine) top(named func(*peer) string) (owner string, nodes int) {
+func (m *lockStateMachine) top(named func(*peer) string) (owner string, nodes int) {
 	for i := range m.peers {
 		o := named(&m.peers[i])
 		if n := m.count(func(p *peer) bool { return named(p) == o }); o != "" && n > nodes {
@@ -237,12 +237,12 @@ func (m *machine) top(named func(*peer) string) (owner string, nodes int) {
 }
 
 // showing counts the nodes with this token in their last reply.
-func (m *machine) showing(owner string) int {
+func (m *lockStateMachine) showing(owner string) int {
 	return m.count(func(p *peer) bool { return p.owner == owner })
 }
 
 // count returns the number of nodes that meet a condition.
-func (m *machine) count(is func(*peer) bool) int {
+func (m *lockStateMachine) count(is func(*peer) bool) int {
 	n := 0
 	for i := range m.peers {
 		if is(&m.peers[i]) {

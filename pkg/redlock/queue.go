@@ -10,8 +10,8 @@ import (
 const streakLimit = 25 * time.Millisecond
 
 // queue has the callers of Locker.Acquire that want one lock. Only the first one contends. Each
-// turn has its own machine, token and release, so the queue affects speed and fairness, but never
-// exclusion. The Locker's mutex guards it.
+// turn has its own state machine, token and release, so the queue affects speed and fairness, but
+// never exclusion. The Locker's mutex guards it.
 //
 // During a streak, the next caller's take directly follows a release. No standby could win, so the
 // release publishes no notice. The last release of a streak does, and if standbys received it, the
@@ -50,9 +50,9 @@ type turn struct {
 func (l *Locker) enqueue(c *Contender, left <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	q := l.queues[c.machine.lock]
+	q := l.queues[c.stateMachine.lock]
 	if q == nil {
-		q = &queue{locker: l, lock: c.machine.lock, streak: never}
+		q = &queue{locker: l, lock: c.stateMachine.lock, streak: never}
 		l.queues[q.lock] = q
 	}
 	c.turn = turn{queue: q, left: left, place: q.waiting.PushBack(c), loops: l.released.precedes(q.lock, l.opt.Clock())}
@@ -69,7 +69,7 @@ func (q *queue) begin(c *Contender) {
 	q.withheld = withheld{}
 	c.advance(q.locker.opt.Clock(), event{kind: eventContend})
 	if owed {
-		c.turn.owesNotice = c.machine.token
+		c.turn.owesNotice = c.stateMachine.token
 	}
 	c.setTimer()
 }
@@ -112,7 +112,7 @@ func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 		q.begin(heir)
 	case c == q.current:
 		q.standbys = q.standbys || e.reply.Standbys > 0
-		if !c.machine.needsAdmission(now) {
+		if !c.stateMachine.needsAdmission(now) {
 			q.locker.admission.leave(q)
 		}
 		q.follow(now)
@@ -131,7 +131,7 @@ func (q *queue) inStreak(now time.Duration) bool {
 
 // follow reacts to the state of the current turn.
 func (q *queue) follow(now time.Duration) {
-	switch m, announced := q.current.machine, q.current.turn.announced; {
+	switch m, announced := q.current.stateMachine, q.current.turn.announced; {
 	case m.state == stateWatching:
 		q.streak = never
 	case m.state == stateHolding:
@@ -226,8 +226,8 @@ func (q *queue) view(now time.Duration) View {
 		return q.locker.admission.view(now)
 	}
 	c := q.current
-	if c != nil && (c.machine.listening || q.obstacle == View{}) {
-		q.obstacle = c.machine.whyWaiting(now)
+	if c != nil && (c.stateMachine.listening || q.obstacle == View{}) {
+		q.obstacle = c.stateMachine.whyWaiting(now)
 	}
 	return q.obstacle
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // view describes the lock according to the last replies. They may be up to a TTL old.
-func (m *machine) view(now time.Duration) View {
+func (m *lockStateMachine) view(now time.Duration) View {
 	if m.holding(now) {
 		return View{Votes: m.ballot.validVotes(now)}
 	}
@@ -26,7 +26,7 @@ func (m *machine) view(now time.Duration) View {
 }
 
 // nodes describes each node, in the configured order.
-func (m *machine) nodes(now time.Duration) []NodeStatus {
+func (m *lockStateMachine) nodes(now time.Duration) []NodeStatus {
 	nodes, holding := m.servers.status(now), m.holding(now)
 	for i := range nodes {
 		nodes[i].Voted = holding && m.ballot.isValid(i, now)
@@ -37,7 +37,7 @@ func (m *machine) nodes(now time.Duration) []NodeStatus {
 // currentHolder returns the holder's token, and when the holder's keys expire. The holder is the
 // candidate whose token was in the last replies of a quorum. If its keys have expired since, there
 // is no holder.
-func (m *machine) currentHolder(now time.Duration) (token string, until time.Duration) {
+func (m *lockStateMachine) currentHolder(now time.Duration) (token string, until time.Duration) {
 	owner, nodes := m.topOwner()
 	for i := range m.peers {
 		if p := &m.peers[i]; p.owner == owner {
@@ -52,7 +52,7 @@ func (m *machine) currentHolder(now time.Duration) (token string, until time.Dur
 
 // obstacle returns why this candidate cannot acquire the lease. The error also contains the errors
 // of the nodes that prevent it.
-func (m *machine) obstacle(now time.Duration, owner string) (Obstacle, error) {
+func (m *lockStateMachine) obstacle(now time.Duration, owner string) (Obstacle, error) {
 	answered, inQuarantine, stuck, twins := 0, 0, 0, 0
 	var left time.Duration
 	var failures []error
@@ -98,7 +98,7 @@ func (m *machine) obstacle(now time.Duration, owner string) (Obstacle, error) {
 
 // twinError returns an error if node i has answered, but adds no vote: an earlier node that has
 // answered is the same server (rule 1).
-func (m *machine) twinError(i int) error {
+func (m *lockStateMachine) twinError(i int) error {
 	answered := func(i int) bool { return m.peers[i].seen && m.peers[i].err == nil }
 	id := m.servers.histories[i].serverID
 	if id == "" || !answered(i) {
@@ -116,7 +116,7 @@ func (m *machine) twinError(i int) error {
 }
 
 // infoAdvice ends the reason if a node in quarantine refuses INFO: that node may be old.
-func (m *machine) infoAdvice(now time.Duration) string {
+func (m *lockStateMachine) infoAdvice(now time.Duration) string {
 	for i := range m.peers {
 		if m.peers[i].mustWait(now) && m.servers.histories[i].noInfo {
 			return fmt.Sprintf(": node %s refuses INFO, so each new connection begins a quarantine: "+
@@ -127,7 +127,7 @@ func (m *machine) infoAdvice(now time.Duration) string {
 }
 
 // whyNot returns the error of TryAcquire. It wraps ErrHeld or ErrNoQuorum.
-func (m *machine) whyNot(now time.Duration, reason string) error {
+func (m *lockStateMachine) whyNot(now time.Duration, reason string) error {
 	if v := m.view(now); v.Holder != "" {
 		return &HeldError{Lock: m.lock, Holder: v.Holder, Remaining: v.Remaining}
 	}
@@ -145,7 +145,7 @@ func (m *machine) whyNot(now time.Duration, reason string) error {
 
 // whyWaiting describes the lock for a WaitError. The last replies may show no obstacle although each
 // attempt fails: a server that is out of memory still answers probes. The last attempt then says why.
-func (m *machine) whyWaiting(now time.Duration) View {
+func (m *lockStateMachine) whyWaiting(now time.Duration) View {
 	v, last := m.view(now), &m.standby.lastFailure
 	switch {
 	case v.Obstacle != NoObstacle:
@@ -163,7 +163,7 @@ func (m *machine) whyWaiting(now time.Duration) View {
 
 // advice ends the error of a wait with the options that help against its obstacle. A View has no
 // advice, because the sidecar shows it to users who have flags instead of options.
-func (m *machine) advice(obstacle Obstacle) string {
+func (m *lockStateMachine) advice(obstacle Obstacle) string {
 	var options []string
 	if obstacle == Quarantine {
 		options = append(options, "in tests, as with miniredis, set Options.Quarantine to redislock.Off")
@@ -188,7 +188,7 @@ func (m *machine) advice(obstacle Obstacle) string {
 	return strings.Join(append([]string{""}, slices.Compact(options)...), "; ")
 }
 
-func (m *machine) takeErrors() []error {
+func (m *lockStateMachine) takeErrors() []error {
 	var errs []error
 	for i := range m.peers {
 		if err := m.peers[i].take.err; err != nil {

@@ -9,8 +9,8 @@ import (
 // noticeReleased is the notice that nodes publish when a holder releases its lease.
 const noticeReleased = "released"
 
-// pendingRelease is an old token that a node may still hold. The machine asks the node to delete it
-// until the node answers, or until the key has expired (rule 12).
+// pendingRelease is an old token that a node may still hold. The state machine asks the node to
+// delete it until the node answers, or until the key has expired (rule 12).
 type pendingRelease struct {
 	token   string
 	notice  string        // empty for a withdrawn attempt (rule 11)
@@ -23,7 +23,7 @@ type pendingRelease struct {
 
 // releaseLease releases the current lease, or the keys of a lost one. Each node publishes a notice
 // (rule 14).
-func (m *machine) releaseLease(now time.Duration) {
+func (m *lockStateMachine) releaseLease(now time.Duration) {
 	if m.state == stateHolding {
 		if m.ballot.holding(now) {
 			m.err = fmt.Errorf("lock %q: %w: it was released", m.lock, ErrLost)
@@ -42,7 +42,7 @@ func (m *machine) releaseLease(now time.Duration) {
 //
 // If a take is under way, a release with a notice follows it at once. A release without a notice
 // waits for the reply to the take: the node usually refuses, and then there is nothing to release.
-func (m *machine) releaseToken(now time.Duration, notice string) {
+func (m *lockStateMachine) releaseToken(now time.Duration, notice string) {
 	m.ballot.dead = true
 	for i := range m.peers {
 		p := &m.peers[i]
@@ -62,21 +62,21 @@ func (m *machine) releaseToken(now time.Duration, notice string) {
 }
 
 // forgetToken clears the current token and the replies to it.
-func (m *machine) forgetToken() {
+func (m *lockStateMachine) forgetToken() {
 	m.token, m.record, m.ballot.dead = "", "", true
 	for i := range m.peers {
 		m.peers[i].take = take{}
 	}
 }
 
-func (m *machine) sendRelease(now time.Duration, i int, r *pendingRelease) {
+func (m *lockStateMachine) sendRelease(now time.Duration, i int, r *pendingRelease) {
 	r.retryAt = never
 	m.send(now, i, m.servers.opt.NodeTimeout, Request{Op: OpRelease, Token: r.token, Notice: r.notice})
 }
 
 // onOldTakeReply handles the reply to a take of an old token. If the node does not hold the token,
 // no release is sent or repeated: with short locks, they would pile up for a node that is down.
-func (m *machine) onOldTakeReply(now time.Duration, e event) {
+func (m *lockStateMachine) onOldTakeReply(now time.Duration, e event) {
 	p := &m.peers[e.sent.node]
 	k := p.releaseOf(e.sent.request.Token)
 	if k < 0 || !p.releases[k].take.pending {
@@ -92,7 +92,7 @@ func (m *machine) onOldTakeReply(now time.Duration, e event) {
 }
 
 // onReleaseReply handles the reply to a release. A release of an absent key is a success (rule 14).
-func (m *machine) onReleaseReply(now time.Duration, e event) {
+func (m *lockStateMachine) onReleaseReply(now time.Duration, e event) {
 	p := &m.peers[e.sent.node]
 	k := p.releaseOf(e.sent.request.Token)
 	if k < 0 {
@@ -113,7 +113,7 @@ func (m *machine) onReleaseReply(now time.Duration, e event) {
 }
 
 // repeatReleases sends the releases that are due again.
-func (m *machine) repeatReleases(now time.Duration) {
+func (m *lockStateMachine) repeatReleases(now time.Duration) {
 	for i := range m.peers {
 		for k := range m.peers[i].releases {
 			if r := &m.peers[i].releases[k]; m.due(now, r.retryAt) {
@@ -130,14 +130,14 @@ func (p *peer) releaseOf(token string) int {
 
 // releasedAtQuorum reports whether a quorum no longer has a released token, or whether each node
 // has answered or failed.
-func (m *machine) releasedAtQuorum(token string) bool {
+func (m *lockStateMachine) releasedAtQuorum(token string) bool {
 	done, _ := m.releaseDone(token)
 	return done || m.count(func(p *peer) bool { return p.releaseOf(token) < 0 }) >= Quorum(len(m.peers))
 }
 
 // releaseDone reports whether each node has answered the release of a token, or failed. It returns
 // an error if fewer than a quorum of nodes deleted the key.
-func (m *machine) releaseDone(token string) (done bool, err error) {
+func (m *lockStateMachine) releaseDone(token string) (done bool, err error) {
 	var failures []error
 	for i := range m.peers {
 		p := &m.peers[i]

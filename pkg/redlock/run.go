@@ -37,7 +37,7 @@ func (le *Lease) RecordRun(ctx context.Context) error {
 	now := time.Now().UTC().Format(time.RFC3339) //nolint:forbidigo // for people
 	c.step(event{kind: eventRecord, lease: le.token, record: fmt.Sprintf("%.400s at %s", opt.Identity, now)})
 	err := c.wait(ctx, func() bool {
-		recorded = le.ended == nil && c.machine.recorded(opt.Clock())
+		recorded = le.ended == nil && c.stateMachine.recorded(opt.Clock())
 		return recorded || le.ended != nil
 	})
 	switch {
@@ -46,14 +46,14 @@ func (le *Lease) RecordRun(ctx context.Context) error {
 	case err == nil:
 		err = le.ended
 	default:
-		c.query(func(time.Duration) { err = withNodes(err, c.machine.takeErrors()) })
+		c.query(func(time.Duration) { err = withNodes(err, c.stateMachine.takeErrors()) })
 	}
 	return fmt.Errorf("run %s not recorded at a quorum: %w", opt.RunID, err)
 }
 
 // recordRun starts a renewal with the record: a node writes it only where the key has the lease's
 // token. Each later renewal repeats it.
-func (m *machine) recordRun(now time.Duration, record string) {
+func (m *lockStateMachine) recordRun(now time.Duration, record string) {
 	if m.state != stateHolding {
 		return
 	}
@@ -67,7 +67,7 @@ func (m *machine) recordRun(now time.Duration, record string) {
 // recorded reports whether a quorum with valid votes has confirmed the record. Until now, no other
 // candidate can have won since the run began. Any later quorum shares a node with this one, and
 // meets the record there (rule 21).
-func (m *machine) recorded(now time.Duration) bool {
+func (m *lockStateMachine) recorded(now time.Duration) bool {
 	confirmed := 0
 	for i := range m.ballot.votes {
 		if m.ballot.isValid(i, now) && m.peers[i].record == m.record {
@@ -78,7 +78,7 @@ func (m *machine) recorded(now time.Duration) bool {
 }
 
 // ran returns an error if a node knows that the run has succeeded.
-func (m *machine) ran() error {
+func (m *lockStateMachine) ran() error {
 	for i := range m.peers {
 		if r := m.peers[i].record; r != "" {
 			return &RanError{Lock: m.lock, RunID: m.servers.opt.RunID, Record: r}

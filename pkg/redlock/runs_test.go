@@ -14,19 +14,19 @@ func (p *place) schedule() {
 	if !p.sim.set.runs {
 		return
 	}
-	if p.ranOnce || p.machine.ran() != nil {
+	if p.ranOnce || p.stateMachine.ran() != nil {
 		p.kill()
 		p.start()
 		p.ranOnce = false
 		p.run++
 	}
-	p.machine.keys.Run = fmt.Sprint("run ", p.run)
+	p.stateMachine.keys.Run = fmt.Sprint("run ", p.run)
 }
 
 // work does the run while the candidate holds the lease. Some runs fail.
 func (p *place) work() {
-	s, life, lease := p.sim, p.life, p.machine.token
-	if !s.set.runs || p.machine.state != stateHolding {
+	s, life, lease := p.sim, p.life, p.stateMachine.token
+	if !s.set.runs || p.stateMachine.state != stateHolding {
 		return
 	}
 	if at, done := s.succeeded[p.run]; done && !s.forgot(at) {
@@ -35,7 +35,7 @@ func (p *place) work() {
 	s.in(s.within(s.opt.TTL), func() {
 		p.whenAwake(life, func() {
 			p.step(event{kind: eventTick})
-			if s.calm || p.activity.ending || p.machine.state != stateHolding || p.machine.token != lease {
+			if s.calm || p.activity.ending || p.stateMachine.state != stateHolding || p.stateMachine.token != lease {
 				return
 			}
 			if s.rng.IntN(4) == 0 {
@@ -59,7 +59,7 @@ func (p *place) succeed(lease string) {
 	s, life, began := p.sim, p.life, p.sim.now
 	release := func() {
 		p.whenAwake(life, func() {
-			if p.machine.token == lease {
+			if p.stateMachine.token == lease {
 				p.afterStep = nil
 				p.step(event{kind: eventRelease, lease: lease})
 			}
@@ -70,7 +70,7 @@ func (p *place) succeed(lease string) {
 		s.note("%s: run %d has succeeded", p.name, p.run)
 	}
 	if s.set.lateRecord {
-		key := p.machine.keys.Run
+		key := p.stateMachine.keys.Run
 		confirmed()
 		release()
 		for _, l := range p.links {
@@ -79,7 +79,7 @@ func (p *place) succeed(lease string) {
 		return
 	}
 	p.afterStep = func() {
-		if p.machine.token == lease && p.machine.recorded(p.stepped) {
+		if p.stateMachine.token == lease && p.stateMachine.recorded(p.stepped) {
 			confirmed()
 			s.at(s.now, release)
 		}

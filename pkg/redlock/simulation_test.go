@@ -170,11 +170,11 @@ func (p *place) do(e event) {
 // contend releases the last lease, and contends for the next one.
 func (p *place) contend() {
 	p.whenAwake(p.life, func() {
-		if p.dead || p.machine.state != stateIdle || p.activity.ending {
+		if p.dead || p.stateMachine.state != stateIdle || p.activity.ending {
 			return
 		}
-		if p.machine.token != "" {
-			p.step(event{kind: eventRelease, lease: p.machine.token})
+		if p.stateMachine.token != "" {
+			p.step(event{kind: eventRelease, lease: p.stateMachine.token})
 		}
 		p.schedule()
 		if !p.paused {
@@ -217,11 +217,11 @@ func (p *place) stepDown(rest time.Duration) {
 		p.paused = false
 		p.contend()
 	})
-	if !p.machine.holding(p.local()) {
+	if !p.stateMachine.holding(p.local()) {
 		p.do(event{kind: eventLeave})
 		return
 	}
-	a, lease, stop := &p.activity, p.machine.token, s.within(p.opt.StopBudget)
+	a, lease, stop := &p.activity, p.stateMachine.token, s.within(p.opt.StopBudget)
 	a.ending, a.activeUntil, a.actsUntil = true, s.now, min(a.actsUntil, s.now+stop)
 	s.in(stop, func() {
 		p.whenAwake(life, func() {
@@ -245,7 +245,7 @@ func (p *place) unfreeze() {
 	s := p.sim
 	if p.frozen && s.set.goClock {
 		p.clock.offset -= s.now - p.frozenAt
-		if p.machine.holding(p.local()) {
+		if p.stateMachine.holding(p.local()) {
 			s.judge.exclusive(s.world, p.testCandidate)
 		}
 	}
@@ -305,7 +305,7 @@ func (s *simulation) heal() {
 // holder returns the active candidate, or nil.
 func (s *simulation) holder() *place {
 	for _, p := range s.places {
-		if !p.dead && !p.activity.ending && p.machine.holding(p.local()) {
+		if !p.dead && !p.activity.ending && p.stateMachine.holding(p.local()) {
 			return p
 		}
 	}
@@ -333,7 +333,7 @@ func (s *simulation) checkLostReplies() error {
 	if h == nil || s.set.wild {
 		return nil
 	}
-	token := h.machine.token
+	token := h.stateMachine.token
 	for _, lost := range []bool{true, false} {
 		for _, l := range h.links {
 			l.deaf = lost
@@ -342,7 +342,7 @@ func (s *simulation) checkLostReplies() error {
 			return err
 		}
 	}
-	if h.machine.token != token {
+	if h.stateMachine.token != token {
 		return fmt.Errorf("after %v: %s lost its lease although replies were missing for only a quarter of the TTL",
 			s.now-worldStart, h.name)
 	}
@@ -375,7 +375,7 @@ func (s *simulation) checkRequests() error {
 			return fmt.Errorf("standby %s sent each node %.0f requests in %d TTLs, want at most %.0f",
 				p.name, perNode, ttls, limit)
 		}
-		if since := p.machine.servers.sinceQuorum(p.local()); since > 2*p.opt.TTL && !p.astray {
+		if since := p.stateMachine.servers.sinceQuorum(p.local()); since > 2*p.opt.TTL && !p.astray {
 			return fmt.Errorf("standby %s has received no replies from a quorum for %v, want at most two TTLs of %v",
 				p.name, since, p.opt.TTL)
 		}
@@ -385,7 +385,7 @@ func (s *simulation) checkRequests() error {
 
 // conflicts reports whether the settings of another candidate keep this one from contending.
 func (p *place) conflicts() bool {
-	return slices.ContainsFunc(p.machine.peers, func(q peer) bool { return q.conflict != "" })
+	return slices.ContainsFunc(p.stateMachine.peers, func(q peer) bool { return q.conflict != "" })
 }
 
 // checkEnd shuts down all candidates, and checks that no node still has a key.

@@ -11,7 +11,7 @@ type vacancy struct {
 }
 
 // followVacancy records when the lock becomes available, and when it has a holder again.
-func (m *machine) followVacancy(now time.Duration) {
+func (m *lockStateMachine) followVacancy(now time.Duration) {
 	s := &m.standby
 	if s.vacancy.open && m.hasSuccessor() {
 		s.released, s.releasedBy, s.behind = false, "", false
@@ -25,7 +25,7 @@ func (m *machine) followVacancy(now time.Duration) {
 }
 
 // hasSuccessor reports whether a quorum of nodes has shown a new token during the vacancy.
-func (m *machine) hasSuccessor() bool {
+func (m *lockStateMachine) hasSuccessor() bool {
 	s := &m.standby
 	owner, _ := m.topOwner()
 	shows := func(p *peer) bool { return p.owner == owner && p.ownerSince > s.vacancy.since }
@@ -33,7 +33,7 @@ func (m *machine) hasSuccessor() bool {
 }
 
 // probeVacancyAt returns when the standby must ask a node for the new holder.
-func (m *machine) probeVacancyAt(p *peer) time.Duration {
+func (m *lockStateMachine) probeVacancyAt(p *peer) time.Duration {
 	opt, v := &m.servers.opt, m.standby.vacancy
 	if !v.open || p.probing || p.err != nil {
 		return never

@@ -28,7 +28,7 @@ type failure struct {
 }
 
 // start contends for the lock. With once it makes only one attempt.
-func (m *machine) start(now time.Duration, once bool) {
+func (m *lockStateMachine) start(now time.Duration, once bool) {
 	if m.state != stateIdle {
 		return
 	}
@@ -45,7 +45,7 @@ func (m *machine) start(now time.Duration, once bool) {
 }
 
 // stopContending ends an attempt or the wait for the lock. It does not release a lease.
-func (m *machine) stopContending(now time.Duration, why cause, err error) {
+func (m *lockStateMachine) stopContending(now time.Duration, why cause, err error) {
 	if m.state == stateIdle || m.state == stateHolding {
 		return
 	}
@@ -59,7 +59,7 @@ func (m *machine) stopContending(now time.Duration, why cause, err error) {
 
 // conflictEnds returns when all keys of candidates with conflicting settings have expired (rules 3
 // and 20).
-func (m *machine) conflictEnds() time.Duration {
+func (m *lockStateMachine) conflictEnds() time.Duration {
 	var at time.Duration
 	for i := range m.peers {
 		if p := &m.peers[i]; p.conflict != "" {
@@ -71,7 +71,7 @@ func (m *machine) conflictEnds() time.Duration {
 
 // decideWatching contends when the lock may be available, and probes the nodes whose replies are
 // old.
-func (m *machine) decideWatching(now time.Duration) bool {
+func (m *lockStateMachine) decideWatching(now time.Duration) bool {
 	m.followVacancy(now)
 	if m.due(now, m.contendAt()) {
 		m.standby.vacancy = vacancy{}
@@ -87,7 +87,7 @@ func (m *machine) decideWatching(now time.Duration) bool {
 
 // availableAt returns when the lock is available: at a release notice, and otherwise when a quorum of
 // nodes may grant it.
-func (m *machine) availableAt() time.Duration {
+func (m *lockStateMachine) availableAt() time.Duration {
 	if m.standby.released {
 		return m.standby.releasedAt
 	}
@@ -95,7 +95,7 @@ func (m *machine) availableAt() time.Duration {
 }
 
 // contendAt returns when the next attempt starts. A candidate with a lower priority starts later.
-func (m *machine) contendAt() time.Duration {
+func (m *lockStateMachine) contendAt() time.Duration {
 	s := &m.standby
 	at := m.availableAt()
 	if at == never {
@@ -109,7 +109,7 @@ func (m *machine) contendAt() time.Duration {
 
 // lateBy returns how long this candidate leaves an available lock to the others. If it yields, that
 // includes a whole attempt of a candidate with the lowest limit of its priority.
-func (m *machine) lateBy() time.Duration {
+func (m *lockStateMachine) lateBy() time.Duration {
 	if !m.yielding {
 		return m.delay
 	}
@@ -122,7 +122,7 @@ func (m *machine) lateBy() time.Duration {
 //
 // After split votes, the other candidates also withdraw. They release their keys long before these
 // expire.
-func (m *machine) freeAt() time.Duration {
+func (m *lockStateMachine) freeAt() time.Duration {
 	q := Quorum(len(m.peers))
 	times := make([]time.Duration, 0, 8)
 	for i := range m.peers {
@@ -138,14 +138,14 @@ func (m *machine) freeAt() time.Duration {
 	return nth(q, times, never)
 }
 
-// probeNodeAt returns when the machine must probe a node. It probes once per TTL. It probes more
-// often if the last request failed, or if the settings of the key's owner conflict with this
+// probeNodeAt returns when the state machine must probe a node. It probes once per TTL. It probes
+// more often if the last request failed, or if the settings of the key's owner conflict with this
 // candidate's.
 //
 // A new token that blocks the lock may belong to an attempt that withdraws without a notice. So it
 // probes one of these nodes again after one node timeout, and when such an attempt must have ended.
 // If the token is gone there, it probes the next one (rule 15).
-func (m *machine) probeNodeAt(p *peer) time.Duration {
+func (m *lockStateMachine) probeNodeAt(p *peer) time.Duration {
 	opt := &m.servers.opt
 	soon := p.ownerSince + opt.NodeTimeout
 	ended := soon + attemptTimeouts*opt.NodeTimeout
@@ -169,7 +169,7 @@ func (m *machine) probeNodeAt(p *peer) time.Duration {
 // retryInterval returns the time between probes of a node that failed or shows a conflict. Without
 // a quorum, no attempt begins before such a node answers. So the interval then starts at the node
 // timeout and doubles: one late reply must not cost a renew interval.
-func (m *machine) retryInterval(p *peer) time.Duration {
+func (m *lockStateMachine) retryInterval(p *peer) time.Duration {
 	opt := &m.servers.opt
 	longest := max(opt.RenewInterval, 100*time.Millisecond)
 	if p.err == nil || p.neverExpires || m.count(func(o *peer) bool { return o.err == nil }) >= Quorum(len(m.peers)) {
@@ -180,7 +180,7 @@ func (m *machine) retryInterval(p *peer) time.Duration {
 
 // refreshAt returns when a candidate that contends late must probe a node, so that it still knows
 // the holder. Other candidates learn that from their attempt when the key would expire.
-func (m *machine) refreshAt(p *peer) time.Duration {
+func (m *lockStateMachine) refreshAt(p *peer) time.Duration {
 	timeout := m.servers.opt.NodeTimeout
 	if m.lateBy() == 0 || p.probing || p.owner == "" || p.heardAt >= p.expires-2*timeout {
 		return never
@@ -189,13 +189,13 @@ func (m *machine) refreshAt(p *peer) time.Duration {
 }
 
 // blocks reports whether a token leaves fewer than a quorum of the nodes that answer.
-func (m *machine) blocks(owner string) bool {
+func (m *lockStateMachine) blocks(owner string) bool {
 	return m.count(func(p *peer) bool { return p.owner != owner && p.err == nil }) < Quorum(len(m.peers))
 }
 
 // witness returns the last node in the order of the lock that has this token and answers. An
 // attempt that begins at one node reaches this one late.
-func (m *machine) witness(owner string) *peer {
+func (m *lockStateMachine) witness(owner string) *peer {
 	for _, i := range slices.Backward(m.order) {
 		if p := &m.peers[i]; p.owner == owner && p.err == nil {
 			return p
@@ -206,7 +206,7 @@ func (m *machine) witness(owner string) *peer {
 
 // channel returns the channel for release notices that the driver must subscribe to, or an empty
 // string. A candidate that contends late receives a notice last, and so does the former holder.
-func (m *machine) channel() string {
+func (m *lockStateMachine) channel() string {
 	switch {
 	case !m.listening:
 		return ""
@@ -217,7 +217,7 @@ func (m *machine) channel() string {
 }
 
 // onNotice handles a notice from node i.
-func (m *machine) onNotice(now time.Duration, i int, n Notice) {
+func (m *lockStateMachine) onNotice(now time.Duration, i int, n Notice) {
 	if !m.listening {
 		return
 	}
@@ -238,7 +238,7 @@ func (m *machine) onNotice(now time.Duration, i int, n Notice) {
 
 // onReleased records that the holder has released its key at node i. If other standbys received the
 // notice before this one, they go first.
-func (m *machine) onReleased(now time.Duration, i, before int) {
+func (m *lockStateMachine) onReleased(now time.Duration, i, before int) {
 	s := &m.standby
 	m.wasHolder = false
 	if owner, _ := m.topOwner(); owner != "" {

@@ -23,15 +23,15 @@ func TestACandidateDoesNotYieldToItsOwnToken(t *testing.T) {
 	a.step(event{kind: eventContend})
 	run(50 * time.Millisecond)
 	a.links[1].cut, a.links[2].cut = true, true
-	old.step(event{kind: eventRelease, lease: old.machine.token})
+	old.step(event{kind: eventRelease, lease: old.stateMachine.token})
 	run(10 * time.Millisecond)
 	a.notice(0, a.life, Notice{Subscribed: true}) // a probes node 1, which replies with a's token
 	run(900 * time.Millisecond)
 	a.links[1].cut, a.links[2].cut = false, false
 	run(3 * time.Second) // more than a renew interval
-	if a.machine.state != stateHolding {
+	if a.stateMachine.state != stateHolding {
 		t.Errorf("a is %v and yields until %v, want it to hold the lease at %v",
-			a.machine.state, a.machine.contendAt(), w.now)
+			a.stateMachine.state, a.stateMachine.contendAt(), w.now)
 	}
 }
 
@@ -52,7 +52,8 @@ func TestCandidatesThatSplitTheVotesElectAHolderSoon(t *testing.T) {
 		if err := w.run(2 * time.Second); err != nil {
 			t.Fatal(err)
 		}
-		if a, b := w.candidates[0].machine.state, w.candidates[1].machine.state; a != stateHolding && b != stateHolding {
+		a, b := w.candidates[0].stateMachine.state, w.candidates[1].stateMachine.state
+		if a != stateHolding && b != stateHolding {
 			t.Errorf("seed %d: after 2 s a is %v and b is %v, want one holder", seed, a, b)
 		}
 	}
@@ -97,7 +98,7 @@ func (c *crowd) run(d time.Duration) {
 // release makes the holder release the lease.
 func (c *crowd) release() (former *testCandidate) {
 	former, c.holder = c.holder, nil
-	former.step(event{kind: eventRelease, lease: former.machine.token})
+	former.step(event{kind: eventRelease, lease: former.stateMachine.token})
 	return former
 }
 
@@ -165,9 +166,9 @@ func TestAnAbandonedKeyAndALateNodeDoNotKeepTheLockFree(t *testing.T) {
 		a.links[abandoned].oneWay, a.links[(abandoned+1)%3].oneWay = 50*time.Microsecond, 10*time.Millisecond
 		a.step(event{kind: eventContend})
 		c.run(time.Second)
-		if a.machine.state != stateHolding {
+		if a.stateMachine.state != stateHolding {
 			t.Errorf("with a key at %s, the candidate is %v after 1 s, want it to hold the lease",
-				c.nodes[abandoned].name, a.machine.state)
+				c.nodes[abandoned].name, a.stateMachine.state)
 		}
 	}
 }
@@ -219,8 +220,8 @@ func TestWorkersTakeTurns(t *testing.T) {
 	for seed := range byte(10) {
 		c := newCrowd(t, 3, 3, 50*time.Microsecond, 100*time.Microsecond, seed)
 		for i, one := range c.candidates {
-			one.machine.order = one.servers.order("orders")
-			one.machine.ownChannel = one.machine.keys.NoticeChannel(i)
+			one.stateMachine.order = one.servers.order("orders")
+			one.stateMachine.ownChannel = one.stateMachine.keys.NoticeChannel(i)
 		}
 		terms := map[*testCandidate]int{}
 		for range 100 {
@@ -256,7 +257,7 @@ func TestCrowdedStandbysHearFromAQuorum(t *testing.T) {
 	}
 	c.run(5 * c.opt.TTL)
 	for _, one := range c.candidates {
-		if since := one.machine.servers.sinceQuorum(one.local()); since > 2*c.opt.TTL {
+		if since := one.stateMachine.servers.sinceQuorum(one.local()); since > 2*c.opt.TTL {
 			t.Errorf("candidate %s has received no replies from a quorum for %v, want at most two TTLs", one.name, since)
 		}
 	}

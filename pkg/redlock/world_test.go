@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// world runs lock machines against nodes in memory, in virtual time and on one goroutine, so the
-// same commands always give the same run. Its driver does the same as the real one in fewer lines:
-// read it to learn how to drive a machine. The stories in testdata and the simulation use this
-// world.
+// world runs lock state machines against nodes in memory, in virtual time and on one goroutine, so
+// the same commands always give the same run. Its driver does the same as the real one in fewer
+// lines: read it to learn how to drive a state machine. The stories in testdata and the simulation
+// use this world.
 type world struct {
 	now        time.Duration // true time; every node and candidate has its own clock
 	queue      schedule
@@ -99,22 +99,22 @@ func (k clock) when(t time.Duration) time.Duration {
 	return at
 }
 
-// testCandidate is a machine with its driver.
+// testCandidate is a state machine with its driver.
 type testCandidate struct {
-	world     *world
-	name      string
-	opt       Options
-	clock     clock
-	servers   servers
-	machine   *machine
-	links     []*link // by node
-	stepped   time.Duration
-	wakes     int           // the number of the last wake-up that was scheduled
-	wakesAt   time.Duration // when it comes, by the candidate's clock; 0 for none
-	channel   string        // where the candidate listens for release notices
-	requests  int           // how many requests the candidate has sent
-	released  string        // the token of the last lease that was released
-	afterStep func()
+	world        *world
+	name         string
+	opt          Options
+	clock        clock
+	servers      servers
+	stateMachine *lockStateMachine
+	links        []*link // by node
+	stepped      time.Duration
+	wakes        int           // the number of the last wake-up that was scheduled
+	wakesAt      time.Duration // when it comes, by the candidate's clock; 0 for none
+	channel      string        // where the candidate listens for release notices
+	requests     int           // how many requests the candidate has sent
+	released     string        // the token of the last lease that was released
+	afterStep    func()
 
 	life     int  // grows with every start and end of the process; replies to an earlier life are dropped
 	dead     bool // no process runs
@@ -170,7 +170,8 @@ func (c *testCandidate) start() {
 	}
 	c.opt.Identity = c.name
 	c.servers = newServers(names, c.opt)
-	c.machine = newMachine(&c.servers, "orders", Keys{Lock: "orders", Fence: "orders:fence", Channel: "orders:released"})
+	c.stateMachine = newLockStateMachine(&c.servers, "orders",
+		Keys{Lock: "orders", Fence: "orders:fence", Channel: "orders:released"})
 	c.life++
 	c.dead, c.frozen, c.held, c.freezeAt, c.stepped, c.wakesAt, c.afterStep = false, false, nil, 0, 0, 0, nil
 }
@@ -220,21 +221,22 @@ func (c *testCandidate) thaw() {
 	}
 }
 
-// step does the work of a driver: it steps the machine, sends its requests, and sets one timer.
+// step does the work of a driver: it steps the state machine, sends its requests, and sets one
+// timer.
 func (c *testCandidate) step(e event) {
 	w := c.world
 	_, _ = w.random.Read(e.random[:])
 	c.stepped = c.local()
-	if e.kind == eventRelease && e.lease == c.machine.token {
+	if e.kind == eventRelease && e.lease == c.stateMachine.token {
 		c.activity.stopped(w.now)
 		c.released = e.lease
 	}
-	out := c.machine.step(c.stepped, e)
+	out := c.stateMachine.step(c.stepped, e)
 	w.judge.check(w, c, out.changes)
 	for _, t := range out.changes {
 		w.note("%s: %v -> %v: %s", c.name, t.from, t.to, t.when)
 		if t.to == stateContending {
-			w.tokens[c.machine.token] = fmt.Sprintf("%s#%d", c.name, len(w.tokens)+1)
+			w.tokens[c.stateMachine.token] = fmt.Sprintf("%s#%d", c.name, len(w.tokens)+1)
 		}
 		w.changed(c, t)
 	}
@@ -249,7 +251,7 @@ func (c *testCandidate) step(e event) {
 }
 
 func (c *testCandidate) setTimer() {
-	wake := c.machine.wake
+	wake := c.stateMachine.wake
 	if wake == c.wakesAt {
 		return
 	}
@@ -362,12 +364,12 @@ func (l *link) trip(w *world) time.Duration {
 	return l.oneWay + time.Duration(w.random.Uint64()%uint64(l.jitter))
 }
 
-// subscribe subscribes to the nodes, or unsubscribes, as machine.channel says.
+// subscribe subscribes to the nodes, or unsubscribes, as stateMachine.channel says.
 func (c *testCandidate) subscribe() {
-	if c.channel == c.machine.channel() {
+	if c.channel == c.stateMachine.channel() {
 		return
 	}
-	c.channel = c.machine.channel()
+	c.channel = c.stateMachine.channel()
 	for i := range c.links {
 		c.links[i].channel = ""
 		if c.channel != "" {

@@ -41,7 +41,7 @@ func (k *keeper) startCommand() *command {
 	k.repairs = append(k.repairs, c.makeKillable)
 	w.starts++
 	mayBeStopping := k.deletedAt != 0 || k.now >= k.guard.standing.Schedule.Refuse // rule 27 then allows it
-	if c.lease != nil && c.sidecar.lives() && c.sidecar.machine.Phase() == candidate.Active &&
+	if c.lease != nil && c.sidecar.lives() && c.sidecar.stateMachine.Phase() == candidate.Active &&
 		c.lease.term == k.guard.start.Term && !mayBeStopping {
 		k.judgePorts("the command starts")
 	}

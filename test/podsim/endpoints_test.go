@@ -29,7 +29,8 @@ func (c *sidecar) makeHandlers() {
 
 func (c *sidecar) withPod(h http.Handler) http.Handler {
 	return statusapi.WithPod(h, statusapi.Pod{
-		StopBudget: c.times.StopBudget, Forwards: c.permits != nil, Control: controlAddress, Ending: c.machine.Ending,
+		StopBudget: c.times.StopBudget, Forwards: c.permits != nil, Control: controlAddress,
+		Ending: c.stateMachine.Ending,
 	})
 }
 

@@ -274,13 +274,13 @@ func (w *world) resumeAll() {
 // other rest.
 func (p *pod) resumeOnce() {
 	c := p.sidecar
-	if !c.runs() || c.machine.Phase() == candidate.Closed {
+	if !c.runs() || c.stateMachine.Phase() == candidate.Closed {
 		p.after(200*ms, p.resumeOnce)
 		return
 	}
 	c.deliver(func() {
 		state := c.leadership().State
-		if p.deletedAt == 0 && (state == candidate.StatePaused || c.machine.Ending().Deleted() || p.kept.Paused) {
+		if p.deletedAt == 0 && (state == candidate.StatePaused || c.stateMachine.Ending().Deleted() || p.kept.Paused) {
 			c.control("/v1/resume", false)
 		}
 	})

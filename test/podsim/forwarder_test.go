@@ -8,18 +8,18 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/routing"
 )
 
-// forwarder drives a routing.Machine as the relay does. A client always keeps it busy.
+// forwarder drives a routing.StateMachine as the relay does. A client always keeps it busy.
 type forwarder struct {
 	*process
 
-	machine  *routing.Machine
-	decision routing.Decision
-	order    protocol.Order
-	link     *link
-	open     bool // it has a connection to the app
-	atPorts  bool // it listens at the app's own ports
-	passing  bool // as last reported
-	killAt   time.Duration
+	stateMachine *routing.StateMachine
+	decision     routing.Decision
+	order        protocol.Order
+	link         *link
+	open         bool // it has a connection to the app
+	atPorts      bool // it listens at the app's own ports
+	passing      bool // as last reported
+	killAt       time.Duration
 }
 
 // link is one connection between a sidecar and its forwarder. It keeps the order of the messages.
@@ -32,7 +32,7 @@ type link struct {
 }
 
 func (p *pod) startForwarder() {
-	f := &forwarder{machine: routing.New(netip.IPv6Loopback(), 30*s)}
+	f := &forwarder{stateMachine: routing.New(netip.IPv6Loopback(), 30*s)}
 	f.process, p.forwarder = p.newProcess("forwarder", f.ended), f
 	f.every(200*ms, f.connect)
 	f.in(0, f.connect)
@@ -80,7 +80,7 @@ func (l *link) sendOrder(o protocol.Order) {
 		f.deliver(func() {
 			if f.link == l {
 				f.order = o
-				f.machine.Apply(f.now, o)
+				f.stateMachine.Apply(f.now, o)
 				f.decide(true)
 			}
 		})
@@ -101,12 +101,12 @@ func (l *link) sendReport(r protocol.Report) {
 
 func (f *forwarder) decide(ordered bool) {
 	before := f.decision
-	d := f.machine.Decide(f.now)
+	d := f.stateMachine.Decide(f.now)
 	if f.decision = d; d.OpenTerm != before.OpenTerm {
 		f.act("reset the connections", func() { f.open = false })
 	}
 	f.then(func() { f.setKillTimer(d.KillAt) })
-	if shares := f.mode.hasExec() && f.machine.AtAppPorts(f.now); shares != f.atPorts {
+	if shares := f.mode.hasExec() && f.stateMachine.AtAppPorts(f.now); shares != f.atPorts {
 		f.act("take or leave the app's ports", func() { f.atPorts = shares })
 	}
 	switch {

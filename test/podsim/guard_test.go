@@ -13,15 +13,15 @@ import (
 	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
-// guardProcess drives a guard.Machine as guard.Run and the keeper's tree do.
+// guardProcess drives a guard.StateMachine as guard.Run and the keeper's tree do.
 type guardProcess struct {
 	*process
 
-	machine *guard.Machine
-	client  *guard.Sidecar
-	start   guard.Start
-	askedAt time.Duration // when it has got SIGTERM
-	wakes   time.Duration
+	stateMachine *guard.StateMachine
+	client       *guard.Sidecar
+	start        guard.Start
+	askedAt      time.Duration // when it has got SIGTERM
+	wakes        time.Duration
 
 	keeper     *keeper // nil after Gone
 	standing   stopping.Order
@@ -32,7 +32,7 @@ type guardProcess struct {
 func (p *pod) startGuard() {
 	g := &guardProcess{}
 	g.process, p.guard = p.newProcess("guard", g.ended), g
-	g.machine = guard.NewMachine(p.now, guard.Settings{Wait: -1, Init: p.contained, InPod: true})
+	g.stateMachine = guard.NewStateMachine(p.now, guard.Settings{Wait: -1, Init: p.contained, InPod: true})
 	g.client = guard.NewSidecar("http://"+statusAddress, "http://"+controlAddress, p.clock, logr.Discard())
 	g.client.HTTP = &http.Client{Transport: g.process}
 	if p.contained {
@@ -74,10 +74,10 @@ func (g *guardProcess) signal(sig syscall.Signal) {
 }
 
 func (g *guardProcess) step(e guard.Event) {
-	for _, effect := range g.machine.Step(g.now, e) {
+	for _, effect := range g.stateMachine.Step(g.now, e) {
 		g.do(effect)
 	}
-	if wake := g.machine.Wake(); wake != g.wakes || e.Kind == guard.Tick {
+	if wake := g.stateMachine.Wake(); wake != g.wakes || e.Kind == guard.Tick {
 		g.wakes = wake
 		g.wakeAt(wake, func() { g.step(guard.Event{Kind: guard.Tick}) })
 	}
@@ -123,7 +123,7 @@ func (g *guardProcess) order(o stopping.Order) {
 	g.act("order", send)
 }
 
-// call asks the sidecar in the background, and passes the answer to the machine.
+// call asks the sidecar in the background, and passes the answer to the state machine.
 func (g *guardProcess) call(e guard.Effect, answer guard.EventKind, ask func(context.Context) error) {
 	name := fmt.Sprint("call ", g.nextNumber())
 	g.spawn(func() {

@@ -130,7 +130,7 @@ func (p *pod) judgeDelays() {
 	if acts, _ := p.acts(); acts || !p.undisturbed(p.idleSince-patience) || p.now < p.unconfirmedAt+patience {
 		p.idleSince = p.now
 	}
-	if p.sidecar.machine.Phase() != candidate.Stopping {
+	if p.sidecar.stateMachine.Phase() != candidate.Stopping {
 		p.stoppingSince = p.now
 	}
 	if p.now > max(p.idleSince, p.stoppingSince)+p.times.StopBudget+s {

@@ -17,16 +17,16 @@ type status struct {
 	result                         guard.Result
 }
 
-// keeper drives a stopping.Machine as the process lease-keeper does.
+// keeper drives a stopping.StateMachine as the process lease-keeper does.
 type keeper struct {
 	*process
 
-	guard    *guardProcess
-	machine  *stopping.Machine
-	reporter guard.Reporter
-	orders   []stopping.Order // unread
-	status   status
-	command  *command // nil before its start
+	guard        *guardProcess
+	stateMachine *stopping.StateMachine
+	reporter     guard.Reporter
+	orders       []stopping.Order // unread
+	status       status
+	command      *command // nil before its start
 
 	guardedAt time.Duration // since then, it or its guard has been able to stop the command
 }
@@ -34,7 +34,7 @@ type keeper struct {
 func (g *guardProcess) startKeeper(first stopping.Order) *keeper {
 	k := &keeper{
 		guard: g, reporter: g.client.Contact().Reporter, orders: []stopping.Order{first},
-		machine: stopping.New(stopping.Settings{Stop: syscall.SIGTERM, Patience: pick(g.world, 0, 50*ms)}),
+		stateMachine: stopping.New(stopping.Settings{Stop: syscall.SIGTERM, Patience: pick(g.world, 0, 50*ms)}),
 	}
 	k.process, g.pod.keeper = g.newProcess(keeperName, k.ended), k
 	k.reporter.HTTP = &http.Client{Transport: k.process}
@@ -68,11 +68,11 @@ func (k *keeper) step(e stopping.Event) {
 		return
 	}
 	e.Orders, k.orders, e.GuardDied = k.orders, nil, k.guard.dead
-	for _, effect := range k.machine.Step(k.now, e) {
+	for _, effect := range k.stateMachine.Step(k.now, e) {
 		k.do(effect)
 	}
 	k.then(k.report)
-	k.wakeAt(k.machine.Wake(), func() { k.step(stopping.Event{}) })
+	k.wakeAt(k.stateMachine.Wake(), func() { k.step(stopping.Event{}) })
 }
 
 func (k *keeper) report() {

@@ -13,7 +13,7 @@ const (
 	stoppingFile = "internal/exec/stopping/stopping.go"
 	forwardsFile = "internal/sidecar/forwarding/permits.go"
 	portsFile    = "internal/sidecar/forwarding/appports.go"
-	routingFile  = "internal/forwarder/routing/machine.go"
+	routingFile  = "internal/forwarder/routing/statemachine.go"
 )
 
 func mutants() []mutant {
@@ -35,12 +35,12 @@ func mutants() []mutant {
 			edit("pkg/election/effects.go",
 				`c.awaitEnd(ctx, lease)`, ``)},
 		{"the function of Lead does not learn of a loss after a planned end", overlap, inLead(),
-			edit("pkg/election/lead.go", `c.cancelLease != nil && !c.machine.Holding()`,
-				`c.cancelLease != nil && c.cancelWork != nil && !c.machine.Holding()`)},
+			edit("pkg/election/lead.go", `c.cancelLease != nil && !c.stateMachine.Holding()`,
+				`c.cancelLease != nil && c.cancelWork != nil && !c.stateMachine.Holding()`)},
 		{"a loss after a planned end counts as a release", "no event says so", inLead(),
 			edit("internal/candidate/events.go", ` || m.acts[Work]`, ``)},
 		{"the rest after a step-down never ends", outage, in(worker, hiccups),
-			edit("internal/candidate/machine.go",
+			edit("internal/candidate/statemachine.go",
 				`min(m.orders.rest, never-m.now)`, `min(m.orders.rest*100000, never-m.now)`)},
 		{"a hand-written drain hook announces no deletion", "the image's stop signal", in(worker, deletions),
 			edit("internal/candidate/ending.go", `e.Deletion = DeletionLikely`, `e.Deletion = DeletionPossible`)},
@@ -75,7 +75,7 @@ func mutants() []mutant {
 			edit("internal/exec/guard/wait.go",
 				`		m.emit(Effect{Kind: Begin, Start: m.start})`, `		m.launch(a)`)},
 		{"a permit counts from its arrival", overlap, in(worker, starts),
-			edit("internal/exec/guard/machine.go",
+			edit("internal/exec/guard/statemachine.go",
 				`	m.now, m.effects = now, m.effects[:0]`, `	m.now, m.effects, e.Reply.Sent = now, m.effects[:0], now`)},
 		{"the guard relies on its keeper", overlap, in(worker, frozenKeepers),
 			edit(runningFile, `		m.emit(Effect{Kind: Kill})`, ``)},

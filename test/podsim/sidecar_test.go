@@ -13,13 +13,13 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// sidecar drives its three machines as pkg/election and forwarding do.
+// sidecar drives its three state machines as pkg/election and forwarding do.
 type sidecar struct {
 	*process
 
-	machine  *candidate.Machine
-	commands *workload.Command
-	permits  *forwarding.Permits // nil without a forwarder
+	stateMachine *candidate.StateMachine
+	commands     *workload.Command
+	permits      *forwarding.Permits // nil without a forwarder
 
 	statusHandler, controlHandler http.Handler
 	open                          []*connection // their handlers wait
@@ -44,7 +44,7 @@ type sidecar struct {
 func (p *pod) startSidecar() {
 	c := &sidecar{commands: workload.NewCommand(p.times.TTL), changes: make(chan struct{}), exitCode: killed}
 	c.process, p.sidecar = p.newProcess("sidecar", p.sidecarEnded), c
-	c.machine = candidate.New(candidate.Settings{
+	c.stateMachine = candidate.New(candidate.Settings{
 		StopBudget: p.times.StopBudget, Grace: p.grace, DrainTimeout: 25 * s, Retry: 200 * ms,
 		NativeSidecar: !p.mode.hasExec(), SeesWorkload: p.mode.hasExec(),
 		Forwards: p.mode.hasForward(), Restarts: p.mode == restarts, DeletionHook: p.injected,
@@ -68,17 +68,17 @@ func (c *sidecar) tick() { c.step(candidate.Event{Kind: candidate.Tick}) }
 func (c *sidecar) step(e candidate.Event) election.Leadership {
 	c.see(candidate.Command, c.commands.Live())
 	c.see(candidate.Forwarder, c.permits != nil && c.permits.Passing(c.now))
-	active := c.machine.Phase() == candidate.Active
+	active := c.stateMachine.Phase() == candidate.Active
 	c.apply(e)
-	if active && c.machine.Phase() != candidate.Active {
+	if active && c.stateMachine.Phase() != candidate.Active {
 		c.noteEnd(e)
-	} else if c.machine.Phase() == candidate.Active {
+	} else if c.stateMachine.Phase() == candidate.Active {
 		c.plannedAt = 0 // a resume may come before podlease exec has heard of the drain
 	}
-	if c.remaining() == 0 && c.machine.Holding() {
+	if c.remaining() == 0 && c.stateMachine.Holding() {
 		c.apply(candidate.Event{Kind: candidate.LeaseLost, Reason: "lost"})
 	}
-	wake := c.machine.Wake()
+	wake := c.stateMachine.Wake()
 	if c.remaining() > 0 {
 		wake = min(wake, c.lease.heldTill)
 	}
@@ -97,19 +97,19 @@ func (c *sidecar) step(e candidate.Event) election.Leadership {
 func (c *sidecar) noteEnd(e candidate.Event) {
 	c.plannedAt, c.lease.ended = 0, true
 	if slices.Contains([]candidate.EventKind{candidate.StepDown, candidate.Pause, candidate.Drain}, e.Kind) &&
-		c.machine.Ending().Deletion < candidate.DeletionLikely && c.deletedAt == 0 {
+		c.stateMachine.Ending().Deletion < candidate.DeletionLikely && c.deletedAt == 0 {
 		c.plannedAt = c.now
 	}
 }
 
 func (c *sidecar) see(actor candidate.Actor, acts bool) {
-	if acts != c.machine.Acts(actor) {
+	if acts != c.stateMachine.Acts(actor) {
 		c.apply(candidate.Event{Kind: candidate.ActorSeen, Actor: actor, Acts: acts})
 	}
 }
 
 func (c *sidecar) leadership() election.Leadership {
-	m := c.machine
+	m := c.stateMachine
 	l := election.Leadership{
 		Lock: "orders", Role: election.Standby, State: m.Status(candidate.Status{}).State,
 		Draining: m.Draining(), Retired: m.Retired(), Ending: m.Ending(),
@@ -127,10 +127,10 @@ func (c *sidecar) leadership() election.Leadership {
 }
 
 func (c *sidecar) apply(e candidate.Event) {
-	for _, effect := range c.machine.Step(c.now, e) {
+	for _, effect := range c.stateMachine.Step(c.now, e) {
 		c.do(effect)
 	}
-	if c.machine.Phase() == candidate.Closed {
+	if c.stateMachine.Phase() == candidate.Closed {
 		c.in(0, c.exit)
 	}
 }
@@ -182,7 +182,7 @@ func (c *sidecar) stopContending() {
 }
 
 func (c *sidecar) observe() {
-	e := candidate.Event{Kind: candidate.Observed, Stopped: c.machine.Phase() == candidate.Stopping}
+	e := candidate.Event{Kind: candidate.Observed, Stopped: c.stateMachine.Phase() == candidate.Stopping}
 	if absent, _ := c.commands.Obstacle(); c.mode.hasExec() && absent != "" || c.commands.Frozen() {
 		e.Workload = candidate.Status{State: candidate.StateNoCommand, Reason: "no command"}
 	}
@@ -192,10 +192,10 @@ func (c *sidecar) observe() {
 	c.step(e)
 }
 
-// order follows an order unless the machine refuses it.
+// order follows an order unless the state machine refuses it.
 func (c *sidecar) order(e candidate.Event) error {
 	c.tick()
-	if why := c.machine.Refusal(e); why != "" {
+	if why := c.stateMachine.Refusal(e); why != "" {
 		return &election.RefusedError{Reason: why}
 	}
 	c.step(e)

@@ -56,7 +56,7 @@ type Config struct {
 	Alarm Alarm
 }
 
-// driver connects a Machine to the outside. Nothing in its loop blocks.
+// driver connects a StateMachine to the outside. Nothing in its loop blocks.
 type driver struct {
 	Config
 
@@ -73,7 +73,7 @@ type driver struct {
 // returns the command's exit code. It returns an *exit.Error, or an error of Command.Start or
 // Leadership.Follow. The end of ctx counts as SIGTERM.
 func Run(ctx context.Context, cfg Config) (int, error) {
-	d, m := &driver{Config: cfg, events: make(chan Event)}, NewMachine(cfg.Clock(), cfg.Settings)
+	d, m := &driver{Config: cfg, events: make(chan Event)}, NewStateMachine(cfg.Clock(), cfg.Settings)
 	done := ctx.Done()
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer d.tasks.Wait()
@@ -161,7 +161,7 @@ func (d *driver) do(ctx context.Context, e Effect) {
 	}
 }
 
-// call asks the candidate in the background, and passes the answer to the machine.
+// call asks the candidate in the background, and passes the answer to the state machine.
 func (d *driver) call(ctx context.Context, e Effect, answer EventKind, ask func(context.Context) error) {
 	d.tasks.Go(func() {
 		limited, cancel := context.WithTimeout(ctx, e.Limit)

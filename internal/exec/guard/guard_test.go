@@ -303,9 +303,9 @@ type signal struct {
 
 // keep is the command's keeper.
 func (f *fakeCommand) keep(first stopping.Order) {
-	machine := stopping.New(stopping.Settings{Stop: f.stopSignal})
+	stateMachine := stopping.New(stopping.Settings{Stop: f.stopSignal})
 	for e := (stopping.Event{Orders: []stopping.Order{first}}); ; {
-		for _, effect := range machine.Step(f.now(), e) {
+		for _, effect := range stateMachine.Step(f.now(), e) {
 			switch {
 			case effect.Kind == stopping.Signal:
 				f.signal(effect.Signal)
@@ -315,7 +315,7 @@ func (f *fakeCommand) keep(first stopping.Order) {
 		}
 		select {
 		case e = <-f.events:
-		case <-time.After(machine.Wake() - f.now()):
+		case <-time.After(stateMachine.Wake() - f.now()):
 			e = stopping.Event{}
 		case <-f.gone:
 			return

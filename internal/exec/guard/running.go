@@ -32,7 +32,7 @@ type command struct {
 	killed    bool
 }
 
-func (m *Machine) launch(a Reply) {
+func (m *StateMachine) launch(a Reply) {
 	m.phase, m.command = running, command{runID: a.RunID, forgetful: a.Forgetful, grace: a.Ending.Grace}
 	c := &m.command
 	c.permit.Forwards = a.Forwards
@@ -53,7 +53,7 @@ func environment(a Reply) []string {
 	return env
 }
 
-func (m *Machine) stepRunning(e Event) {
+func (m *StateMachine) stepRunning(e Event) {
 	c := &m.command
 	switch e.Kind {
 	case Gone:
@@ -83,7 +83,7 @@ func (m *Machine) stepRunning(e Event) {
 	}
 }
 
-func (m *Machine) killAt() time.Duration {
+func (m *StateMachine) killAt() time.Duration {
 	c := &m.command
 	if c.orphansBy != 0 {
 		return min(c.orphansBy, c.permit.Schedule().Kill)
@@ -91,7 +91,7 @@ func (m *Machine) killAt() time.Duration {
 	return c.permit.Schedule().Kill
 }
 
-func (m *Machine) nextCheck() time.Duration {
+func (m *StateMachine) nextCheck() time.Duration {
 	switch c := &m.command; {
 	case c.killed:
 		return m.now + stopping.KillInterval
@@ -103,7 +103,7 @@ func (m *Machine) nextCheck() time.Duration {
 }
 
 // order sends an action, or only news if there is none.
-func (m *Machine) order(action stopping.Action, sig syscall.Signal) {
+func (m *StateMachine) order(action stopping.Action, sig syscall.Signal) {
 	c := &m.command
 	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: m.exits.asked() && m.exits.podEnds()}
 	if o == c.ordered && action == stopping.NoAction {
@@ -115,7 +115,7 @@ func (m *Machine) order(action stopping.Action, sig syscall.Signal) {
 }
 
 // applyReply moves the permit. A failed request changes nothing.
-func (m *Machine) applyReply(a Reply) {
+func (m *StateMachine) applyReply(a Reply) {
 	c := &m.command
 	granted, finishing := a.Start == m.start.Number && a.Term == m.start.Term, c.permit.FinishBy != 0
 	if granted && !a.FromStream {
@@ -144,7 +144,7 @@ func (m *Machine) applyReply(a Reply) {
 }
 
 // stopBudgetBegins returns the start of the stop budget if the guard hears of a failure now.
-func (m *Machine) stopBudgetBegins() time.Duration {
+func (m *StateMachine) stopBudgetBegins() time.Duration {
 	if m.command.forgetful { // the term may have ended right after the last reply
 		return m.command.confirmed
 	}
@@ -163,7 +163,7 @@ func (c *command) extendDeadline(sent, heldFor time.Duration) {
 }
 
 // endTerm ends the term, unless it has ended.
-func (m *Machine) endTerm(reason string) {
+func (m *StateMachine) endTerm(reason string) {
 	c := &m.command
 	if c.over {
 		return
@@ -177,7 +177,7 @@ func (m *Machine) endTerm(reason string) {
 }
 
 // pass passes a signal of the guard to the keeper.
-func (m *Machine) pass(sig syscall.Signal) {
+func (m *StateMachine) pass(sig syscall.Signal) {
 	if !m.exits.asksToExit(sig) {
 		m.order(stopping.Pass, sig)
 		return
@@ -188,7 +188,7 @@ func (m *Machine) pass(sig syscall.Signal) {
 
 // hold makes new connections wait, because the command is asked to exit (rule 25 of
 // docs/architecture.md). Without an answer, the keeper delays that signal for its full time.
-func (m *Machine) hold() {
+func (m *StateMachine) hold() {
 	if c := &m.command; c.permit.Forwards && c.orphansBy == 0 {
 		m.Log.Info("new connections wait, and the command's signal waits for the open ones", "term", m.start.Term)
 		m.emit(Effect{Kind: Hold, Start: m.start, Limit: c.permit.Budget})
@@ -200,7 +200,7 @@ func (m *Machine) hold() {
 //
 // A shell that does not handle the stop signal dies of it, but would survive it as a container's
 // first process. So its children have the grace period.
-func (m *Machine) commandExited(result Result) {
+func (m *StateMachine) commandExited(result Result) {
 	c, grace := &m.command, orphanGrace
 	if result.Signalled && (c.over || c.asked || result.Interrupted) {
 		grace = max(grace, c.grace)

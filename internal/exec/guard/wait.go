@@ -28,7 +28,7 @@ type leaseWait struct {
 }
 
 // stepWaiting asks for a permit when the candidate is active, and starts the command with it.
-func (m *Machine) stepWaiting(e Event) {
+func (m *StateMachine) stepWaiting(e Event) {
 	end, refused := m.endOfWait(e), false
 	if end == nil && e.Kind == Replied {
 		refused = m.waitingReply(e.Reply)
@@ -46,7 +46,7 @@ func (m *Machine) stepWaiting(e Event) {
 }
 
 // endOfWait returns the exit that an event causes while no command runs, or nil.
-func (m *Machine) endOfWait(e Event) *Effect {
+func (m *StateMachine) endOfWait(e Event) *Effect {
 	var err error
 	switch {
 	case e.Kind == Broken:
@@ -64,7 +64,7 @@ func (m *Machine) endOfWait(e Event) *Effect {
 }
 
 // waitingReply reports whether the reply denies the permit that the guard has asked for.
-func (m *Machine) waitingReply(a Reply) (refused bool) {
+func (m *StateMachine) waitingReply(a Reply) (refused bool) {
 	valid := a.Active && m.now < a.Sent+a.ValidFor
 	switch {
 	case a.Sent < m.wait.fresh, m.phase == asking && a.Start != m.start.Number:
@@ -82,7 +82,7 @@ func (m *Machine) waitingReply(a Reply) (refused bool) {
 	return false
 }
 
-func (m *Machine) noteObstacle(a Reply) {
+func (m *StateMachine) noteObstacle(a Reply) {
 	w := &m.wait
 	w.last, w.answered = a, w.answered || a.Err == nil
 	starting := m.now-w.began < startupTime
@@ -117,7 +117,7 @@ func (w *leaseWait) reason() string {
 }
 
 // giveUpAt returns when the wait ends. A permit that the guard has asked for may still arrive.
-func (m *Machine) giveUpAt() time.Duration {
+func (m *StateMachine) giveUpAt() time.Duration {
 	switch {
 	case m.Wait < 0:
 		return Never
@@ -142,7 +142,7 @@ var startupStates = []election.State{
 
 // giveUp returns the error for the end of the wait. Without any reply, the settings are probably
 // wrong, so the exit code differs from the code for a held lock.
-func (m *Machine) giveUp() error {
+func (m *StateMachine) giveUp() error {
 	w := &m.wait
 	code := exit.GaveUp
 	if !w.answered {

@@ -61,7 +61,7 @@ func ForwardedSignals() []os.Signal {
 // handOverTime is how long the guard may take to notice that all processes are gone.
 const handOverTime = 250 * time.Millisecond
 
-// keeper is the state of the process lease-keeper. A stopping.Machine makes its decisions.
+// keeper is the state of the process lease-keeper. A stopping.StateMachine makes its decisions.
 type keeper struct {
 	guard    link[order, status]
 	arrivals <-chan struct{}  // of guard
@@ -86,7 +86,7 @@ func (k *keeper) run(l launch) error {
 	if err != nil {
 		return err
 	}
-	machine := stopping.New(stopping.Settings{Stop: k.Stop, Patience: bystanderPatience()})
+	stateMachine := stopping.New(stopping.Settings{Stop: k.Stop, Patience: bystanderPatience()})
 	for reported := (status{}); k.status.PID == 0 || reap(k.childChanged); reported = k.status {
 		for len(k.signals) > 0 {
 			k.noteSignal(<-k.signals)
@@ -95,12 +95,12 @@ func (k *keeper) run(l launch) error {
 		k.event.Orders, k.event.GuardDied = k.guard.arrived()
 		event := k.event
 		k.event = stopping.Event{}
-		for _, e := range machine.Step(boottime.Now(), event) {
+		for _, e := range stateMachine.Step(boottime.Now(), event) {
 			if err := k.do(e, l); err != nil || k.status.TooLate {
 				return err
 			}
 		}
-		alarm.Set(min(machine.Wake(), k.followOrphans()))
+		alarm.Set(min(stateMachine.Wake(), k.followOrphans()))
 		if len(event.Orders) > 0 || k.status != reported {
 			k.guard.send(k.status)
 		}

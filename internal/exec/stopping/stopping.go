@@ -77,7 +77,7 @@ type Effect struct {
 	Signal syscall.Signal
 }
 
-// Settings configure a Machine.
+// Settings configure a StateMachine.
 type Settings struct {
 	// Stop is the signal that ends a term.
 	Stop syscall.Signal
@@ -102,9 +102,9 @@ type waitingSignal struct {
 	heldUntil time.Duration // until then, it also waits for Idle
 }
 
-// Machine makes the decisions for one start of a command. The keeper passes each event to Step, and
-// carries out the effects. Without an event, it calls Step at the time that Wake returns.
-type Machine struct {
+// StateMachine makes the decisions for one start of a command. The keeper passes each event to
+// Step, and carries out the effects. Without an event, it calls Step at the time that Wake returns.
+type StateMachine struct {
 	Settings
 
 	now      time.Duration
@@ -123,15 +123,15 @@ type Machine struct {
 	reportAt  time.Duration
 }
 
-// New returns a machine. Its first event must have an order.
-func New(s Settings) *Machine { return &Machine{Settings: s} }
+// New returns a state machine. Its first event must have an order.
+func New(s Settings) *StateMachine { return &StateMachine{Settings: s} }
 
 // Step handles an event. The result is valid until the next step.
 //
 // It takes the newest schedule first, so a keeper that was held up does not enforce one that the
 // guard has extended since. It carries out actions last, so a resumed job cannot act after its
 // deadline.
-func (m *Machine) Step(now time.Duration, e Event) []Effect {
+func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 	m.now, m.effects = now, m.effects[:0]
 	m.record(e)
 	if !m.started && now >= m.schedule.Refuse {
@@ -168,7 +168,7 @@ func (m *Machine) Step(now time.Duration, e Event) []Effect {
 	return m.effects
 }
 
-func (m *Machine) record(e Event) {
+func (m *StateMachine) record(e Event) {
 	for _, o := range e.Orders {
 		m.reportAt = m.now + guardSilence
 		m.reschedule(o.Schedule)
@@ -187,7 +187,7 @@ func (m *Machine) record(e Event) {
 
 // reschedule takes a new schedule. After the keeper has ended the term, only a guard that knows of
 // that end may give the command more time.
-func (m *Machine) reschedule(to term.Schedule) {
+func (m *StateMachine) reschedule(to term.Schedule) {
 	if m.ended && to.Refuse > m.schedule.Refuse {
 		m.schedule.Kill = min(m.schedule.Kill, to.Kill)
 		return
@@ -195,7 +195,7 @@ func (m *Machine) reschedule(to term.Schedule) {
 	m.schedule = to
 }
 
-func (m *Machine) follow(o Order) {
+func (m *StateMachine) follow(o Order) {
 	switch o.Action {
 	case Pass, PassExit:
 		m.pass(syscall.Signal(o.Signal), o.Action == PassExit)
@@ -213,7 +213,7 @@ func (m *Machine) follow(o Order) {
 
 // pass passes a signal of the guard on. When Kubernetes deletes a Pod, the term ends and the guard
 // gets the stop signal as well. Some programs exit without cleaning up after a second one.
-func (m *Machine) pass(sig syscall.Signal, exits bool) {
+func (m *StateMachine) pass(sig syscall.Signal, exits bool) {
 	switch {
 	case sig == m.Stop && m.stop == askedByKeeper:
 		m.stop = asked
@@ -228,7 +228,7 @@ func (m *Machine) pass(sig syscall.Signal, exits bool) {
 
 // askToExit sends the stop signal at the end of the term. A command that has got another signal
 // instead gets it only if it outlives that one, shortly before SIGKILL.
-func (m *Machine) askToExit() {
+func (m *StateMachine) askToExit() {
 	waits := (m.stop == askedOtherwise || m.guessed) && m.now < m.schedule.SignalAll
 	if m.ended && m.stop <= askedOtherwise && !waits {
 		m.stop = askedByKeeper
@@ -236,7 +236,7 @@ func (m *Machine) askToExit() {
 	}
 }
 
-func (m *Machine) enqueue(sig syscall.Signal, exits bool) {
+func (m *StateMachine) enqueue(sig syscall.Signal, exits bool) {
 	s := m.schedule
 	if slices.ContainsFunc(m.waiting, func(w waitingSignal) bool { return w.sig == sig && w.heldUntil > m.now }) {
 		return // the kernel merges pending signals too
@@ -249,14 +249,14 @@ func (m *Machine) enqueue(sig syscall.Signal, exits bool) {
 }
 
 // dueAt is never after the schedule's time for the stop signal, unless the signal has come later.
-func (m *Machine) dueAt(w waitingSignal) time.Duration {
+func (m *StateMachine) dueAt(w waitingSignal) time.Duration {
 	if m.exited { // no connection is left to wait for
 		return w.due
 	}
 	return max(w.due, min(w.heldUntil, m.schedule.Signal))
 }
 
-func (m *Machine) sendDue() {
+func (m *StateMachine) sendDue() {
 	for ; len(m.waiting) > 0 && m.dueAt(m.waiting[0]) <= m.now; m.waiting = m.waiting[1:] {
 		// After the command's own process, SignalRest asks the others to exit.
 		if sig := m.waiting[0].sig; !m.exited || sig != m.Stop && sig != syscall.SIGTERM {
@@ -270,7 +270,7 @@ func (m *Machine) sendDue() {
 }
 
 // Wake returns when the keeper must call Step if no event comes before.
-func (m *Machine) Wake() time.Duration {
+func (m *StateMachine) Wake() time.Duration {
 	s := m.schedule
 	if m.now >= s.Kill {
 		return m.now + KillInterval
@@ -287,4 +287,4 @@ func (m *Machine) Wake() time.Duration {
 	return next
 }
 
-func (m *Machine) emit(kind EffectKind) { m.effects = append(m.effects, Effect{Kind: kind}) }
+func (m *StateMachine) emit(kind EffectKind) { m.effects = append(m.effects, Effect{Kind: kind}) }

@@ -82,7 +82,7 @@ func (r *Relay) begin(c *connection) {
 	p := c.port
 	p.failure, p.retryAt, p.stalls = nil, 0, 0
 	p.stats.Waited += r.now - c.arrived
-	r.machine.Serves(p.Name)
+	r.stateMachine.Serves(p.Name)
 	if c.route.Target == routing.App {
 		p.stats.ReachedApp++
 	} else {

@@ -73,7 +73,7 @@ func (r *Relay) dial(c *connection) error {
 
 // mustHurry alternates after a failure, because the peer may be too old for Greeting.Hurry.
 func (r *Relay) mustHurry(c *connection) bool {
-	return !c.plain && r.now >= c.arrived+r.machine.Patience()
+	return !c.plain && r.now >= c.arrived+r.stateMachine.Patience()
 }
 
 // expireDial applies the time limits of a dial.

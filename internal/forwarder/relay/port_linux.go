@@ -107,9 +107,9 @@ func (r *Relay) readHello(c *connection) {
 	case r.decision.Route.Target.Local() && line == c.port.greeting.Hello:
 		r.enter(c, queued)
 	case r.decision.Route.Target.Local() && line == c.port.greeting.Hurry():
-		r.machine.Hurry()
+		r.stateMachine.Hurry()
 		r.enter(c, queued)
-	case r.machine.Note(r.now, line):
+	case r.stateMachine.Note(r.now, line):
 		c.client.sendLine(routing.Noted)
 		c.client.deliverAfterClose()
 		r.close(c)
@@ -136,8 +136,8 @@ func (r *Relay) expire(p *port) {
 		r.expireDial(c)
 	}
 	for c := range p.each(queued) {
-		if r.now >= c.arrived+r.machine.Patience() {
-			r.machine.Hurry()
+		if r.now >= c.arrived+r.stateMachine.Patience() {
+			r.stateMachine.Hurry()
 		}
 		if r.now < c.arrived+r.cfg.MaxWait {
 			break

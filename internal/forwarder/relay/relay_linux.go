@@ -43,9 +43,9 @@ type Relay struct {
 	listeners []listener
 	shared    []*sharedPort
 
-	machine      *routing.Machine
+	stateMachine *routing.StateMachine
 	decision     routing.Decision
-	mayShare     bool            // the machine's AtAppPorts, at the time of the decision
+	mayShare     bool            // the state machine's AtAppPorts, at the time of the decision
 	order        protocol.Order  // the last one
 	reported     protocol.Report // the last one
 	connections  int
@@ -62,7 +62,7 @@ type Relay struct {
 func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 	r := &Relay{
 		Reports: protocol.NewMailbox[protocol.Report](), orders: protocol.NewMailbox[protocol.Order](),
-		cfg: cfg, log: log, buffers: newBuffers(), machine: routing.New(cfg.PodIP, cfg.MaxWait),
+		cfg: cfg, log: log, buffers: newBuffers(), stateMachine: routing.New(cfg.PodIP, cfg.MaxWait),
 		stoppedAt: routing.Never, served: make(chan string, spec.MaxPorts),
 	}
 	var err error
@@ -119,7 +119,7 @@ func (r *Relay) Run(ctx context.Context) error {
 		}
 		r.now = boottime.Now()
 		for len(r.served) > 0 {
-			r.machine.Serves(<-r.served)
+			r.stateMachine.Serves(<-r.served)
 		}
 		ordered := r.applyOrder()
 		if err := r.decide(); err != nil {
@@ -152,18 +152,18 @@ func (r *Relay) idleTime() time.Duration {
 func (r *Relay) applyOrder() bool {
 	select {
 	case r.order = <-r.orders:
-		r.machine.Apply(r.now, r.order)
+		r.stateMachine.Apply(r.now, r.order)
 		return true
 	default:
 		return false
 	}
 }
 
-// decide carries out the machine's decision. It moves the kill timer only after it has closed the
-// connections that the timer guards, and before it opens new ones.
+// decide carries out the state machine's decision. It moves the kill timer only after it has closed
+// the connections that the timer guards, and before it opens new ones.
 func (r *Relay) decide() error {
 	before := r.decision
-	r.decision, r.mayShare = r.machine.Decide(r.now), r.machine.AtAppPorts(r.now)
+	r.decision, r.mayShare = r.stateMachine.Decide(r.now), r.stateMachine.AtAppPorts(r.now)
 	if before.OpenTerm != r.decision.OpenTerm {
 		r.cut(func(*connection) bool { return true })
 	}
@@ -206,7 +206,7 @@ func (r *Relay) report(ordered bool) {
 		toApp = toApp || p.stats.ToApp > 0
 		if p.stats.Waiting = p.waiting(); p.stats.Waiting > 0 {
 			r.lastClient = r.now
-			r.machine.Waits(r.now)
+			r.stateMachine.Waits(r.now)
 			seeking = seeking || target == routing.Nowhere || target == routing.Peer && p.failure != nil
 		}
 	}

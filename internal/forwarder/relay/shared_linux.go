@@ -53,7 +53,7 @@ func (r *Relay) addSharedPorts(p *port) {
 }
 
 func (r *Relay) shares(s *sharedPort) bool {
-	return r.mayShare && !r.stopped() && !r.machine.Avoids(s.port.Name)
+	return r.mayShare && !r.stopped() && !r.stateMachine.Avoids(s.port.Name)
 }
 
 // leaveAppPorts comes before each dial and each report. So the relay never dials itself, and a
@@ -69,7 +69,7 @@ func (r *Relay) leaveAppPorts() {
 		}
 	}
 	for _, s := range r.shared { // all listeners of a number are closed by now
-		avoids := r.machine.Avoids(s.port.Name)
+		avoids := r.stateMachine.Avoids(s.port.Name)
 		if avoids && !s.avoided {
 			r.resetClients(s)
 		}

@@ -7,7 +7,7 @@ import "time"
 
 // AtAppPorts reports whether the forwarder may listen there as soon as they are free. A frozen sidecar
 // sends no order, but its command is dead when the permit has expired and another Pod has the term.
-func (m *Machine) AtAppPorts(now time.Duration) bool {
+func (m *StateMachine) AtAppPorts(now time.Duration) bool {
 	succeeded := !m.withdrawn && now >= m.permit.Deadline && MayDial(m.podIP, m.holder.IP)
 	return !m.ports.LeftToOthers && (m.ports.Standby || m.ports.Stopping || succeeded)
 }
@@ -15,7 +15,7 @@ func (m *Machine) AtAppPorts(now time.Duration) bool {
 // Avoids reports whether the forwarder must have no socket at the app's number of this port, not even
 // a connection. Such a socket keeps an app without SO_REUSEADDR from listening, so new clients would
 // make each further start fail too.
-func (m *Machine) Avoids(port string) bool { return m.ports.Failed && !m.served[port] }
+func (m *StateMachine) Avoids(port string) bool { return m.ports.Failed && !m.served[port] }
 
 // Serves records that the app of any Pod has accepted a connection at this port.
-func (m *Machine) Serves(port string) { m.served[port] = true }
+func (m *StateMachine) Serves(port string) { m.served[port] = true }

@@ -31,9 +31,9 @@ func Notice(secret string, ip netip.Addr, term string) string {
 	return fmt.Sprintf("%s%x\n%s", NoticePrefix, mac.Sum(nil)[:16], body)
 }
 
-// Note reports whether the notice is valid and the machine knows its address now. A notice never
-// opens a way to the app.
-func (m *Machine) Note(now time.Duration, notice string) bool {
+// Note reports whether the notice is valid and the state machine knows its address now. A notice
+// never opens a way to the app.
+func (m *StateMachine) Note(now time.Duration, notice string) bool {
 	_, body, _ := strings.Cut(notice, "\n")
 	address, term, _ := strings.Cut(strings.TrimSpace(body), " ")
 	ip, _ := netip.ParseAddr(address)

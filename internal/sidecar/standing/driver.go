@@ -70,11 +70,11 @@ type Config struct {
 	Log     logr.Logger
 }
 
-// Driver passes the facts about one candidate to the machine, and carries out its decisions.
+// Driver passes the facts about one candidate to the state machine, and carries out its decisions.
 type Driver struct {
 	cfg               Config
 	start             time.Time
-	machine           machine
+	stateMachine      stateMachine
 	applied           standing
 	pod               orders
 	warned            map[string]string // the last wrong value of each annotation
@@ -96,14 +96,15 @@ type Driver struct {
 // New returns a Driver that does nothing before Step or Run.
 func New(cfg Config) *Driver {
 	d := &Driver{
-		cfg: cfg, start: time.Now(), machine: machine{grace: cfg.Grace, forwarding: cfg.Forwarding}, stopCheck: func() {},
-		applied: standing{rank: cfg.Priority}, pod: orders{priority: cfg.Priority}, warned: map[string]string{},
+		cfg: cfg, start: time.Now(), stopCheck: func() {},
+		stateMachine: stateMachine{grace: cfg.Grace, forwarding: cfg.Forwarding},
+		applied:      standing{rank: cfg.Priority}, pod: orders{priority: cfg.Priority}, warned: map[string]string{},
 		offers: newOffers(cfg.Locker, cfg.Lock+offerSuffix), fallbacks: newOffers(cfg.Locker, cfg.Lock+fallbackSuffix),
 		reliefs: newReliefs(cfg),
 	}
-	d.machine.relief.listens = cfg.Relief != nil && !cfg.Relief.Stays
+	d.stateMachine.relief.listens = cfg.Relief != nil && !cfg.Relief.Stays
 	if cfg.Probe != nil {
-		d.machine.readiness.app = app{
+		d.stateMachine.readiness.app = app{
 			ranked: true, command: cfg.Command != nil, probed: cfg.Check != nil, required: cfg.Required != nil,
 			lag: cfg.Probe.Lag() + verdictDelay, startup: cfg.Probe.Startup(),
 		}
@@ -147,7 +148,7 @@ func (d *Driver) Step(ctx context.Context) {
 		f.term, f.retired, f.others = l.Term, l.Ending.Deleted(), max(f.others, d.fallbacks.others(now))
 	}
 	why := d.observeApp(ctx, &f)
-	s := d.machine.decide(now, f)
+	s := d.stateMachine.decide(now, f)
 	d.offers.offer(now, s.offer)
 	d.noSuccessor.Store(f.leaves && f.others == noOffer)
 	d.offers.hurry = f.leaves
@@ -232,7 +233,7 @@ func (d *Driver) logRequest(refusal error) {
 // observeApp adds the facts about the app. It returns why the app is unready.
 func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	command := d.cfg.Command != nil
-	if command && f.term != d.machine.last.term || !command && d.appStart.IsZero() {
+	if command && f.term != d.stateMachine.last.term || !command && d.appStart.IsZero() {
 		d.watchApp(ctx, !command || f.term != "")
 	}
 	if d.health != nil {

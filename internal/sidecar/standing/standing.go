@@ -69,8 +69,8 @@ const (
 // preferenceLasts ends a preference whose annotation stays, because podlease step-down was killed.
 const preferenceLasts = 2 * time.Minute
 
-// machine decides for one candidate. It is a plain value without a goroutine or a clock.
-type machine struct {
+// stateMachine decides for one candidate. It is a plain value without a goroutine or a clock.
+type stateMachine struct {
 	grace       time.Duration // how long a holder may take to end its term
 	forwarding  *Forwarding
 	readiness   readiness
@@ -81,7 +81,7 @@ type machine struct {
 }
 
 // decide answers three questions. In each table, the first row that applies counts.
-func (m *machine) decide(now time.Duration, f facts) (s standing) {
+func (m *stateMachine) decide(now time.Duration, f facts) (s standing) {
 	asked, place := m.record(now, f)
 	s.advice = m.forwarding.advise(m.readiness.advise(now, f), f, m.readiness.ranked)
 	s.relief = m.relief.advise(now, f)
@@ -127,7 +127,7 @@ func (m *machine) decide(now time.Duration, f facts) (s standing) {
 
 // record returns whether the Pod has a new request to step down, and its place in a hand-over to a
 // chosen Pod. A value that the sidecar finds at its start belongs to an earlier hand-over.
-func (m *machine) record(now time.Duration, f facts) (asked bool, place string) {
+func (m *stateMachine) record(now time.Duration, f facts) (asked bool, place string) {
 	before := m.last.pod
 	switch {
 	case before.known && f.pod.turn != before.turn:

@@ -36,34 +36,35 @@ func TestStories(t *testing.T) {
 	})
 }
 
-// story drives one machine in virtual time.
+// story drives one state machine in virtual time.
 type story struct {
-	machine     machine
-	cfg         Config
-	annotations map[string]string
-	now         time.Duration
-	facts       facts
-	offer       offerState // what the nodes would answer
-	relief      offerState // the same for an offer to relieve this candidate
-	terms       int
-	last        standing
-	shown       string
-	out         string
+	stateMachine stateMachine
+	cfg          Config
+	annotations  map[string]string
+	now          time.Duration
+	facts        facts
+	offer        offerState // what the nodes would answer
+	relief       offerState // the same for an offer to relieve this candidate
+	terms        int
+	last         standing
+	shown        string
+	out          string
 }
 
 func (s *story) command(name string, args []string) (known bool) {
 	has, f := func(word string) bool { return slices.Contains(args, word) }, &s.facts
 	switch name {
 	case "candidate":
-		*s = story{out: s.out, facts: facts{contends: true, ready: true}, machine: machine{grace: 10 * time.Minute}}
-		s.machine.readiness.app = app{
+		*s = story{out: s.out, facts: facts{contends: true, ready: true}}
+		s.stateMachine.grace = 10 * time.Minute
+		s.stateMachine.readiness.app = app{
 			ranked: !has("unranked"), command: has("command"), required: has("required"), probed: has("probed"),
 			lag: 7 * time.Second,
 		}
 		if has("forwards") {
-			s.machine.forwarding = &Forwarding{StepsDown: true, WhenReady: has("hook")}
+			s.stateMachine.forwarding = &Forwarding{StepsDown: true, WhenReady: has("hook")}
 		}
-		s.machine.relief.listens = has("relievable")
+		s.stateMachine.relief.listens = has("relievable")
 		s.cfg.Injected, s.annotations = has("injected"), map[string]string{}
 	case "holder":
 		f.term, f.contends, f.otherHolder = "", !has("self"), has("other")
@@ -74,7 +75,7 @@ func (s *story) command(name string, args []string) (known bool) {
 		}
 	case "app":
 		f.ready, f.failing = !has("unready"), !has("ready")
-		f.blocked = s.machine.readiness.required && !f.ready
+		f.blocked = s.stateMachine.readiness.required && !f.ready
 	case "offer":
 		if s.offer = noOffer; has("yes") {
 			s.offer = offered
@@ -114,7 +115,7 @@ func (s *story) step() {
 	if s.facts.relief = offerUnknown; s.last.relief.listen {
 		s.facts.relief = s.relief
 	}
-	d := s.machine.decide(s.now, s.facts)
+	d := s.stateMachine.decide(s.now, s.facts)
 	if d.end != endNone {
 		s.note("step down%s", map[end]string{
 			endPlanned: " as planned", endFailed: " after a failure", endUnready: " after a failure: the app is unready",

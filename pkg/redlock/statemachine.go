@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// machine competes for one lock, renews its lease and releases it. It makes all decisions of the
-// lock, and is a plain value: it has no goroutine, mutex, clock, timer or randomness. A driver
-// (driver.go) passes each event to step, and sends the requests that step returns. If no event
-// comes before the time in the field wake, the driver calls step at that time.
+// lockStateMachine competes for one lock, renews its lease and releases it. It makes all decisions
+// of the lock, and is a plain value: it has no goroutine, mutex, clock, timer or randomness. A
+// driver (driver.go) passes each event to step, and sends the requests that step returns. If no
+// event comes before the time in the field wake, the driver calls step at that time.
 //
 // The comments cite the rules in docs/architecture.md by their numbers. These files have the parts
-// of the machine:
+// of the state machine:
 //
 //	contending.go  an attempt to acquire the lease
 //	watching.go    a standby, which waits until the lock may be available
@@ -31,12 +31,12 @@ import (
 //	serverhistory.go  one server: how long it has been up, and its clock
 //
 // The public types are in locker.go, contender.go, lease.go and node.go.
-type machine struct {
+type lockStateMachine struct {
 	servers  *servers
 	lock     string // the name of the lock, for messages
 	keys     Keys
 	state    state
-	once     bool          // the machine makes only one attempt
+	once     bool          // the state machine makes only one attempt
 	delay    time.Duration // how much later a lower priority makes this candidate contend
 	priority int
 	limit    int    // of the priority
@@ -46,10 +46,10 @@ type machine struct {
 	// needs no subscription.
 	listening bool
 	wasHolder bool // this candidate was the holder, and no other one has released the lease since
-	// The next two are set when the machine first watches the lock.
+	// The next two are set when the state machine first watches the lock.
 	ownChannel string // where this candidate usually receives release notices; see channel
 	order      []int  // the nodes in an order that is the same for all candidates of the lock
-	// closing says that the Locker closes, so the machine must not start anything new.
+	// closing says that the Locker closes, so the state machine must not start anything new.
 	closing bool
 
 	token  string // token of the current attempt or lease; a lost lease keeps it until the release
@@ -61,7 +61,7 @@ type machine struct {
 	record  string  // stateHolding: says that the run has succeeded; empty before
 
 	attemptBegan time.Duration     // when the current attempt began, including its probes
-	err          error             // why the machine neither contends nor holds the lease; else nil
+	err          error             // why the state machine neither contends nor holds the lease; else nil
 	tally        map[Result]uint64 // finished attempts; no renewals
 	random       [randomBytes]byte // the randomness of the current step
 	out          output
@@ -70,7 +70,7 @@ type machine struct {
 	wake time.Duration
 }
 
-// state is what the machine is doing.
+// state is what the state machine is doing.
 type state uint8
 
 const (
@@ -190,7 +190,7 @@ type event struct {
 type send struct {
 	node    int
 	request Request
-	at      time.Duration // when the machine made the request, so never after it was sent
+	at      time.Duration // when the state machine made the request, so never after it was sent
 	until   time.Duration // when the driver stops waiting for the reply
 }
 
@@ -201,18 +201,18 @@ type output struct {
 	changes []transition // of the state, to log
 }
 
-func newMachine(s *servers, lock string, keys Keys) *machine {
-	return &machine{
+func newLockStateMachine(s *servers, lock string, keys Keys) *lockStateMachine {
+	return &lockStateMachine{
 		servers: s, lock: lock, keys: keys, wake: never, peers: make([]peer, len(s.names)), tally: map[Result]uint64{},
 		out: output{sends: make([]send, 0, len(s.names))},
 	}
 }
 
-// step handles one event, and returns what the driver must do. No other method changes the machine.
-// The driver must read the clock for now in the critical section that calls step (rule 9).
+// step handles one event, and returns what the driver must do. No other method changes the state
+// machine. The driver must read the clock for now in the critical section that calls step (rule 9).
 //
 // step first records the event. Then it changes the state until no other transition is due.
-func (m *machine) step(now time.Duration, e event) output {
+func (m *lockStateMachine) step(now time.Duration, e event) output {
 	m.out = output{sends: m.out.sends[:0], rounds: m.out.rounds[:0], changes: m.out.changes[:0]}
 	m.random = e.random
 	switch e.kind {
@@ -239,7 +239,7 @@ func (m *machine) step(now time.Duration, e event) output {
 
 // onCommand follows a command of the caller. It ignores a command that does not apply in the
 // current state.
-func (m *machine) onCommand(now time.Duration, e event) {
+func (m *lockStateMachine) onCommand(now time.Duration, e event) {
 	switch e.kind {
 	case eventContend, eventTry:
 		m.start(now, e.kind == eventTry)
@@ -271,7 +271,7 @@ func (m *machine) onCommand(now time.Duration, e event) {
 
 // decide does what is due now in the current state. It reports whether the caller must call it
 // again.
-func (m *machine) decide(now time.Duration) bool {
+func (m *lockStateMachine) decide(now time.Duration) bool {
 	if err := m.ran(); err != nil {
 		m.stopContending(now, causeRan, err)
 	}
@@ -289,8 +289,8 @@ func (m *machine) decide(now time.Duration) bool {
 	return false
 }
 
-// due reports whether a time has come. If it has not, the driver steps the machine then.
-func (m *machine) due(now, at time.Duration) bool {
+// due reports whether a time has come. If it has not, the driver steps the state machine then.
+func (m *lockStateMachine) due(now, at time.Duration) bool {
 	if now < at {
 		m.wake = min(m.wake, at)
 	}
@@ -298,8 +298,8 @@ func (m *machine) due(now, at time.Duration) bool {
 }
 
 // become changes the state. If transitions does not allow the change, there is a bug in this
-// package. Then the machine ends the lease, which is always safe.
-func (m *machine) become(to state, why cause) {
+// package. Then the state machine ends the lease, which is always safe.
+func (m *lockStateMachine) become(to state, why cause) {
 	change := transition{m.state, why, to}
 	m.out.changes = append(m.out.changes, change)
 	if !slices.Contains(transitions, change) {
@@ -316,13 +316,13 @@ func (m *machine) become(to state, why cause) {
 
 // newToken makes a new token (rule 9). Each step has randomness for one token. That is enough,
 // because a step never withdraws an attempt and begins another: see withdraw.
-func (m *machine) newToken() string {
+func (m *lockStateMachine) newToken() string {
 	b := make([]byte, 0, 2*secretBytes+len(m.servers.suffix))
 	return string(append(hex.AppendEncode(b, m.random[:secretBytes]), m.servers.suffix...))
 }
 
 // randomWait returns a random time below limit, and at least 1 ns.
-func (m *machine) randomWait(limit time.Duration) time.Duration {
+func (m *lockStateMachine) randomWait(limit time.Duration) time.Duration {
 	n := binary.LittleEndian.Uint64(m.random[secretBytes:])
 	return 1 + time.Duration(n%uint64(max(limit, 1))) //nolint:gosec // less than limit
 }
@@ -331,7 +331,7 @@ func (m *machine) randomWait(limit time.Duration) time.Duration {
 const never = time.Duration(1<<63 - 1)
 
 // rank sets the delay that follows from a priority and its limit.
-func (m *machine) rank(priority, limit int) {
+func (m *lockStateMachine) rank(priority, limit int) {
 	m.priority, m.limit = priority, limit
 	m.delay = m.servers.opt.TTL * time.Duration(-min(priority, limit, 0)) / 400
 }

@@ -46,19 +46,19 @@ func TestStories(t *testing.T) {
 // start is the time that the candidate's clock shows when a story begins.
 const start = time.Hour
 
-// story drives one machine in virtual time. It answers each job after a millisecond, unless a
+// story drives one state machine in virtual time. It answers each job after a millisecond, unless a
 // command makes such jobs hang or fail.
 type story struct {
-	t       *testing.T
-	out     strings.Builder
-	machine *Machine
-	now     time.Duration
-	stepped time.Duration
-	answer  map[EffectKind]string
-	token   uint64
-	open    []answer
-	kept    Orders
-	shown   map[string]bool // transitions, by their text
+	t            *testing.T
+	out          strings.Builder
+	stateMachine *StateMachine
+	now          time.Duration
+	stepped      time.Duration
+	answer       map[EffectKind]string
+	token        uint64
+	open         []answer
+	kept         Orders
+	shown        map[string]bool // transitions, by their text
 }
 
 type answer struct {
@@ -70,7 +70,7 @@ func newStory(t *testing.T, settings Settings) *story {
 	t.Helper()
 	settings.StopBudget, settings.DrainTimeout = 2500*time.Millisecond, 25*time.Second
 	settings.TokenTimeout, settings.Retry = 2*time.Second, 200*time.Millisecond
-	return &story{t: t, machine: New(settings), now: start, answer: map[EffectKind]string{}, token: 6}
+	return &story{t: t, stateMachine: New(settings), now: start, answer: map[EffectKind]string{}, token: 6}
 }
 
 // jobs are the effects that the story answers with Done.
@@ -114,7 +114,7 @@ func (s *story) command(d *datadriven.TestData) {
 		s.tell(Event{Kind: Start})
 		s.run(time.Millisecond)
 	case "restart":
-		s.machine, s.open = New(s.machine.settings), nil
+		s.stateMachine, s.open = New(s.stateMachine.settings), nil
 		s.tell(Event{Kind: Start, Orders: s.kept})
 		s.run(time.Millisecond)
 	case "acquired":
@@ -129,7 +129,7 @@ func (s *story) command(d *datadriven.TestData) {
 	case "deleted":
 		s.tell(Event{Kind: DeletionRead, Grace: s.duration(d)})
 	case "ending":
-		e := s.machine.Ending()
+		e := s.stateMachine.Ending()
 		s.note("deletion: %s; grace period: %v", [...]string{"none", "possible", "likely", "certain"}[e.Deletion], e.Grace)
 	case "priority":
 		p, _ := strconv.Atoi(d.CmdArgs[0].Key)
@@ -141,9 +141,9 @@ func (s *story) command(d *datadriven.TestData) {
 	case "app":
 		s.observe(d.CmdArgs[0].Key)
 	case "show":
-		o := s.machine.Status(Status{})
+		o := s.stateMachine.Status(Status{})
 		s.note("%s: %s", o.State, o.Reason)
-		if left := s.machine.Ending().FinishFor; left > 0 {
+		if left := s.stateMachine.Ending().FinishFor; left > 0 {
 			s.note("  it may finish for %v", left)
 		}
 	default:
@@ -160,7 +160,7 @@ func (s *story) duration(d *datadriven.TestData) time.Duration {
 	return length
 }
 
-// observe reports the state of the app to the machine.
+// observe reports the state of the app to the state machine.
 func (s *story) observe(state string) {
 	e := Event{Kind: Observed}
 	switch state {
@@ -174,21 +174,22 @@ func (s *story) observe(state string) {
 	s.tell(e)
 }
 
-// tell sends an event to the machine, unless the machine refuses it.
+// tell sends an event to the state machine, unless the state machine refuses it.
 func (s *story) tell(e Event) {
 	s.t.Helper()
 	s.step(Event{Kind: Tick})
-	if why := s.machine.Refusal(e); why != "" {
+	if why := s.stateMachine.Refusal(e); why != "" {
 		s.note("refused: %s", why)
 		return
 	}
 	s.step(e)
 }
 
-// step does the work of a driver: it steps the machine, and schedules the answers to its jobs.
+// step does the work of a driver: it steps the state machine, and schedules the answers to its
+// jobs.
 func (s *story) step(e Event) {
 	s.t.Helper()
-	effects := s.machine.Step(s.now, e)
+	effects := s.stateMachine.Step(s.now, e)
 	s.stepped = s.now
 	for _, f := range effects {
 		s.note("%s", describe(f))
@@ -207,8 +208,8 @@ func (s *story) step(e Event) {
 			s.open = append(s.open, answer{s.now + time.Millisecond, done})
 		}
 	}
-	if wake := s.machine.Wake(); wake <= s.stepped {
-		s.t.Fatalf("the machine sets its timer to %v, but its clock already shows %v", wake, s.stepped)
+	if wake := s.stateMachine.Wake(); wake <= s.stepped {
+		s.t.Fatalf("the state machine sets its timer to %v, but its clock already shows %v", wake, s.stepped)
 	}
 }
 
@@ -216,7 +217,7 @@ func (s *story) step(e Event) {
 func (s *story) run(d time.Duration) {
 	end := s.now + d
 	for {
-		wake := s.machine.Wake()
+		wake := s.stateMachine.Wake()
 		switch {
 		case len(s.open) > 0 && s.open[0].at <= min(wake, end):
 			next := s.open[0]
@@ -267,14 +268,15 @@ func describe(f Effect) string {
 func TestAnUndefinedTransitionEndsTheTerm(t *testing.T) {
 	s := newStory(t, Settings{})
 	for _, e := range []Event{{Kind: Start}, {Kind: Done, Job: 1}, {Kind: Acquired, Token: 7}} {
-		s.machine.Step(s.now, e)
+		s.stateMachine.Step(s.now, e)
 	}
-	if s.machine.Phase() != Active {
-		t.Fatalf("phase %v, want active", s.machine.Phase())
+	if s.stateMachine.Phase() != Active {
+		t.Fatalf("phase %v, want active", s.stateMachine.Phase())
 	}
-	s.machine.become(Starting, causeAcquired)
-	if s.machine.Phase() != Stopping || s.machine.effects[len(s.machine.effects)-2].Kind != Fault {
-		t.Fatalf("phase %v, effects %+v, want the phase stopping and a fault", s.machine.Phase(), s.machine.effects)
+	s.stateMachine.become(Starting, causeAcquired)
+	if s.stateMachine.Phase() != Stopping || s.stateMachine.effects[len(s.stateMachine.effects)-2].Kind != Fault {
+		t.Fatalf("phase %v, effects %+v, want the phase stopping and a fault",
+			s.stateMachine.Phase(), s.stateMachine.effects)
 	}
 }
 
@@ -290,7 +292,7 @@ func TestACommandThatEndsDoesNotShortenAStepDown(t *testing.T) {
 	s.run(time.Minute)
 	s.tell(Event{Kind: CommandEnded})
 	s.run(time.Minute)
-	if o := s.machine.Status(Status{}); o.State != StateSteppedDown {
+	if o := s.stateMachine.Status(Status{}); o.State != StateSteppedDown {
 		t.Errorf("state %s two minutes after a step-down for an hour, want %s", o.State, StateSteppedDown)
 	}
 }

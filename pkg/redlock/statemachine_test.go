@@ -93,7 +93,7 @@ func (s *story) command(d *datadriven.TestData) error {
 	if kind, ok := commands[d.Cmd]; ok {
 		for _, a := range d.CmdArgs {
 			c := s.find(a.Key)
-			c.step(event{kind: kind, lease: c.machine.token})
+			c.step(event{kind: kind, lease: c.stateMachine.token})
 		}
 		return w.judge.failure
 	}
@@ -104,9 +104,9 @@ func (s *story) command(d *datadriven.TestData) error {
 func (s *story) about(d *datadriven.TestData, c *testCandidate) error {
 	switch d.Cmd {
 	case "run-id":
-		c.servers.opt.RunID, c.machine.keys.Run = d.CmdArgs[1].Key, d.CmdArgs[1].Key
+		c.servers.opt.RunID, c.stateMachine.keys.Run = d.CmdArgs[1].Key, d.CmdArgs[1].Key
 	case "record":
-		c.step(event{kind: eventRecord, lease: c.machine.token, record: c.name})
+		c.step(event{kind: eventRecord, lease: c.stateMachine.token, record: c.name})
 	case "priority":
 		p, err := strconv.Atoi(d.CmdArgs[1].Key)
 		c.step(event{kind: eventPriority, priority: p})
@@ -220,9 +220,9 @@ func (s *story) link(d *datadriven.TestData, c *testCandidate) error {
 	})
 }
 
-// show prints the state that the machine reports to a driver.
+// show prints the state that the state machine reports to a driver.
 func (s *story) show(c *testCandidate) {
-	m, now := c.machine, s.world.now
+	m, now := c.stateMachine, s.world.now
 	s.world.note("%s is %v", c.name, m.state)
 	if m.state == stateHolding {
 		s.world.note("  for another %v, with fencing token %d", m.remaining(now), m.ballot.proposal)
@@ -245,18 +245,18 @@ type namedNode struct{ Node }
 
 func (namedNode) Name() string { return "node-1" }
 
-// After a fault in the machine, the candidate has no lease and does not contend. It must report
-// both.
+// After a fault in the state machine, the candidate has no lease and does not contend. It must
+// report both.
 func TestAFaultEndsTheLeaseWithAnError(t *testing.T) {
 	l, err := New([]Node{namedNode{}}, Options{TTL: 10 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := l.NewContender("orders")
-	c.lease, c.machine.state = &Lease{contender: c}, stateHolding
-	c.machine.become(stateWatching, causeFree) // the table has no such transition
+	c.lease, c.stateMachine.state = &Lease{contender: c}, stateHolding
+	c.stateMachine.become(stateWatching, causeFree) // the table has no such transition
 	c.step(event{kind: eventTick})
-	if c.lease != nil || c.machine.err == nil {
-		t.Errorf("lease %v, error %v, want no lease and an error", c.lease, c.machine.err)
+	if c.lease != nil || c.stateMachine.err == nil {
+		t.Errorf("lease %v, error %v, want no lease and an error", c.lease, c.stateMachine.err)
 	}
 }

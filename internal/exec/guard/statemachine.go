@@ -19,11 +19,11 @@ const (
 	// recordTimeout bounds the wait until a quorum has confirmed that the run has succeeded. It is
 	// longer than two renew intervals of the default settings, because each renewal tries again.
 	recordTimeout = 10 * time.Second
-	// Never is the result of Machine.Wake if only an event can change anything.
+	// Never is the result of StateMachine.Wake if only an event can change anything.
 	Never = time.Duration(1<<63 - 1)
 )
 
-// Settings configure a Machine.
+// Settings configure a StateMachine.
 type Settings struct {
 	// StopSignal ends a term. The default is SIGTERM.
 	StopSignal syscall.Signal
@@ -54,10 +54,10 @@ const (
 	exited
 )
 
-// Machine makes all decisions of a guard. It is a plain value without a goroutine or a clock. A
-// driver passes each event to Step, and carries out the effects. Without an event, it calls Step at
-// the time that Wake returns.
-type Machine struct {
+// StateMachine makes all decisions of a guard. It is a plain value without a goroutine or a clock.
+// A driver passes each event to Step, and carries out the effects. Without an event, it calls Step
+// at the time that Wake returns.
+type StateMachine struct {
 	Settings
 
 	now     time.Duration
@@ -71,15 +71,15 @@ type Machine struct {
 	exit *Effect
 }
 
-// NewMachine returns a machine that has waited for the lease since now.
-func NewMachine(now time.Duration, s Settings) *Machine {
+// NewStateMachine returns a state machine that has waited for the lease since now.
+func NewStateMachine(now time.Duration, s Settings) *StateMachine {
 	s.StopSignal = cmp.Or(s.StopSignal, syscall.SIGTERM)
 	exits := exitRequests{stopSignal: s.StopSignal, inContainer: s.InPod || s.Init}
-	return &Machine{Settings: s, now: now, wait: leaseWait{began: now}, exits: exits}
+	return &StateMachine{Settings: s, now: now, wait: leaseWait{began: now}, exits: exits}
 }
 
 // Step handles one event. The result is valid until the next step.
-func (m *Machine) Step(now time.Duration, e Event) []Effect {
+func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 	m.now, m.effects = now, m.effects[:0]
 	switch e.Kind {
 	case Signalled:
@@ -101,7 +101,7 @@ func (m *Machine) Step(now time.Duration, e Event) []Effect {
 }
 
 // Wake returns when the driver must call Step if no event comes before.
-func (m *Machine) Wake() time.Duration {
+func (m *StateMachine) Wake() time.Duration {
 	switch m.phase {
 	case waiting:
 		return m.giveUpAt()
@@ -112,10 +112,10 @@ func (m *Machine) Wake() time.Duration {
 	}
 }
 
-func (m *Machine) emit(e Effect) { m.effects = append(m.effects, e) }
+func (m *StateMachine) emit(e Effect) { m.effects = append(m.effects, e) }
 
 // commandGone decides what follows a start.
-func (m *Machine) commandGone(result Result, err error) {
+func (m *StateMachine) commandGone(result Result, err error) {
 	c, asked := &m.command, m.exits.asked()
 	if errors.Is(err, ErrTooLate) && asked {
 		result, err = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}, nil
@@ -162,12 +162,12 @@ func exitAfterRecord(err error) *Effect {
 }
 
 // report ends a start. Afterwards the guard exits, or waits again if exit is nil.
-func (m *Machine) report(outcome Outcome, exit *Effect) {
+func (m *StateMachine) report(outcome Outcome, exit *Effect) {
 	m.phase, m.exit = reporting, exit
 	m.emit(Effect{Kind: End, Outcome: outcome, Limit: endTimeout})
 }
 
-func (m *Machine) stepEnding(e Event) {
+func (m *StateMachine) stepEnding(e Event) {
 	if m.phase == reporting && m.exit == nil {
 		m.exit = m.endOfWait(e)
 	}

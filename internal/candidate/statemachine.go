@@ -1,10 +1,10 @@
 // Package candidate decides what one candidate does: when it contends for the lease, when it is
 // active, and how its term ends.
 //
-// The comments cite the rules in docs/architecture.md by their numbers. machine.go has the phases
-// and the transitions, events.go records what happened, actors.go says what a release waits for,
-// ending.go says how a term ends, restart.go says when a restart replaces the release, and state.go
-// says why a candidate is not active.
+// The comments cite the rules in docs/architecture.md by their numbers. statemachine.go has the
+// phases and the transitions, events.go records what happened, actors.go says what a release waits
+// for, ending.go says how a term ends, restart.go says when a restart replaces the release, and
+// state.go says why a candidate is not active.
 package candidate
 
 import (
@@ -14,10 +14,11 @@ import (
 	"time"
 )
 
-// Machine makes all decisions of one candidate. It is a plain value: it has no goroutine, mutex,
-// clock, timer or randomness. A driver passes each event to Step and carries out the effects that
-// Step returns. If no event comes before the time that Wake returns, the driver calls Step then.
-type Machine struct {
+// StateMachine makes all decisions of one candidate. It is a plain value: it has no goroutine,
+// mutex, clock, timer or randomness. A driver passes each event to Step and carries out the effects
+// that Step returns. If no event comes before the time that Wake returns, the driver calls Step
+// then.
+type StateMachine struct {
 	settings   Settings
 	now        time.Duration // the time of the last step
 	phase      Phase
@@ -38,7 +39,7 @@ type Machine struct {
 	failures         int // consecutive commands that failed soon after their start
 }
 
-// Settings configure a Machine.
+// Settings configure a StateMachine.
 type Settings struct {
 	StopBudget    time.Duration
 	Grace         time.Duration // how long a command or a forwarder may finish after a planned end
@@ -148,7 +149,7 @@ const (
 type job struct {
 	kind   EffectKind
 	number int
-	until  time.Duration // when the machine continues or asks again: at the answer, or at the limit
+	until  time.Duration // when the state machine continues or asks again: at the answer, or at the limit
 }
 
 // term is one period of holding the lease.
@@ -178,39 +179,41 @@ const (
 
 const never = time.Duration(1<<63 - 1)
 
-// New returns a machine. It does nothing before the event Start.
-func New(settings Settings) *Machine { return &Machine{settings: settings, job: job{until: never}} }
+// New returns a state machine. It does nothing before the event Start.
+func New(settings Settings) *StateMachine {
+	return &StateMachine{settings: settings, job: job{until: never}}
+}
 
 // Phase returns what the candidate is doing.
-func (m *Machine) Phase() Phase { return m.phase }
+func (m *StateMachine) Phase() Phase { return m.phase }
 
 // Holding reports whether the candidate holds the lease.
-func (m *Machine) Holding() bool { return m.inTerm() || m.phase == Stopping && !m.term.lost }
+func (m *StateMachine) Holding() bool { return m.inTerm() || m.phase == Stopping && !m.term.lost }
 
 // inTerm reports whether the candidate holds the lease and has not begun to end its term.
-func (m *Machine) inTerm() bool { return slices.Contains(termPhases, m.phase) }
+func (m *StateMachine) inTerm() bool { return slices.Contains(termPhases, m.phase) }
 
 // Idle reports whether the candidate neither holds the lease nor contends for it.
-func (m *Machine) Idle() bool { return m.phase == Standby && m.contention == notContending }
+func (m *StateMachine) Idle() bool { return m.phase == Standby && m.contention == notContending }
 
 // Draining reports whether the workload is about to be stopped.
-func (m *Machine) Draining() bool { return m.orders.draining }
+func (m *StateMachine) Draining() bool { return m.orders.draining }
 
 // Acts returns what the last ActorSeen has said about an actor.
-func (m *Machine) Acts(a Actor) bool { return m.acts[a] }
+func (m *StateMachine) Acts(a Actor) bool { return m.acts[a] }
 
 // Retired reports whether the workload is about to be stopped, and may act until then.
-func (m *Machine) Retired() bool { return m.orders.retired }
+func (m *StateMachine) Retired() bool { return m.orders.retired }
 
 // FencingToken returns the fencing token of the current term, or of the last one after its end. It
 // returns 0 if that term has none.
-func (m *Machine) FencingToken() uint64 { return m.term.fencingToken }
+func (m *StateMachine) FencingToken() uint64 { return m.term.fencingToken }
 
 // Step handles one event. It returns the effects that the driver must carry out, in this order. The
-// result is valid until the next step. No other method changes the machine.
+// result is valid until the next step. No other method changes the state machine.
 //
 // Step first records the event. Then it changes the phase until no other transition is due.
-func (m *Machine) Step(now time.Duration, e Event) []Effect {
+func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 	if m.finishes(Command) {
 		m.term.budgetFrom = now
 	}
@@ -225,7 +228,7 @@ func (m *Machine) Step(now time.Duration, e Event) []Effect {
 
 // Wake returns when the driver must call Step if no event comes before. The time is later than the
 // last step, or never.
-func (m *Machine) Wake() time.Duration {
+func (m *StateMachine) Wake() time.Duration {
 	at := never
 	for _, t := range [...]time.Duration{
 		m.job.until, m.retryAt, m.orders.restUntil, m.activeAt + minRun,
@@ -240,7 +243,7 @@ func (m *Machine) Wake() time.Duration {
 
 // decide makes the transition or emits the effects that are due now. It reports whether the phase
 // has changed.
-func (m *Machine) decide() bool {
+func (m *StateMachine) decide() bool {
 	switch m.phase {
 	case Starting:
 		return (m.now >= m.job.until || m.orders.shutdown) && m.become(Standby, causePublished)
@@ -261,7 +264,7 @@ func (m *Machine) decide() bool {
 }
 
 // decideStandby starts to contend if there is no obstacle, and stops if there is one.
-func (m *Machine) decideStandby() bool {
+func (m *StateMachine) decideStandby() bool {
 	// The rest after a release begins now.
 	m.orders.rest, m.orders.restUntil = 0, max(m.orders.restUntil, m.now+min(m.orders.rest, never-m.now))
 	mayContend := m.obstacle() == Status{} && m.now >= m.retryAt
@@ -279,7 +282,7 @@ func (m *Machine) decideStandby() bool {
 }
 
 // decideHolding ends the term if there is an obstacle, and follows drain and resume.
-func (m *Machine) decideHolding() bool {
+func (m *StateMachine) decideHolding() bool {
 	to, why := Active, causeResume
 	switch {
 	case m.orders.paused, m.orders.suspended != "":
@@ -311,14 +314,14 @@ func (m *Machine) decideHolding() bool {
 
 // workloadEndsTerm reports whether the state of the workload ends the term. An app that shuts down
 // fails its health check while it may still act, so a retired holder ignores that check (rule 13).
-func (m *Machine) workloadEndsTerm() bool {
+func (m *StateMachine) workloadEndsTerm() bool {
 	shutsDown := m.orders.retired && m.workloadObstacle.State == StateUnhealthy
 	return m.workloadObstacle != Status{} && !m.orders.draining && !shutsDown
 }
 
 // become changes the phase. If transitions does not allow the change, there is a bug in this
-// package. Then the machine reports a fault and ends the term, which is always safe.
-func (m *Machine) become(to Phase, why cause) bool {
+// package. Then the state machine reports a fault and ends the term, which is always safe.
+func (m *StateMachine) become(to Phase, why cause) bool {
 	kind, text := PhaseChanged, transitionText(m.phase, to, why)
 	if !slices.ContainsFunc(transitions, func(t transition) bool {
 		return t.to == to && t.when == why && slices.Contains(t.from, m.phase)
@@ -343,7 +346,7 @@ func transitionText(from, to Phase, why cause) string {
 }
 
 // enter emits the effects with which the new phase begins.
-func (m *Machine) enter(why cause) {
+func (m *StateMachine) enter(why cause) {
 	switch m.phase {
 	case AwaitingToken:
 		m.term.tokenBy = m.now + tokenTries*m.settings.TokenTimeout
@@ -375,10 +378,10 @@ func (m *Machine) enter(why cause) {
 	}
 }
 
-func (m *Machine) emit(e Effect) { m.effects = append(m.effects, e) }
+func (m *StateMachine) emit(e Effect) { m.effects = append(m.effects, e) }
 
 // start emits an effect that the driver answers with Done.
-func (m *Machine) start(kind EffectKind, limit time.Duration) {
+func (m *StateMachine) start(kind EffectKind, limit time.Duration) {
 	m.job = job{kind: kind, number: m.job.number + 1, until: m.now + limit}
 	m.emit(Effect{Kind: kind, Job: m.job.number, Limit: limit})
 }

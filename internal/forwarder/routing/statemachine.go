@@ -61,8 +61,8 @@ func (d Decision) Passing(open bool) bool { return open || d.Route.Target.Opens(
 // maxFinishWait bounds how long the open requests of an app that stops may delay a new connection.
 const maxFinishWait = 10 * time.Second
 
-// Machine follows the orders of the sidecar, at the times of a term.Schedule.
-type Machine struct {
+// StateMachine follows the orders of the sidecar, at the times of a term.Schedule.
+type StateMachine struct {
 	podIP   netip.Addr
 	maxWait time.Duration
 
@@ -80,13 +80,14 @@ type Machine struct {
 	served map[string]bool   // the ports at which an app has accepted a connection since the term began
 }
 
-// New returns the machine of the Pod with this address. A new connection waits at most for maxWait.
-func New(podIP netip.Addr, maxWait time.Duration) *Machine {
-	return &Machine{podIP: podIP, maxWait: maxWait, overdueAt: Never, served: map[string]bool{}}
+// New returns the state machine of the Pod with this address. A new connection waits at most for
+// maxWait.
+func New(podIP netip.Addr, maxWait time.Duration) *StateMachine {
+	return &StateMachine{podIP: podIP, maxWait: maxWait, overdueAt: Never, served: map[string]bool{}}
 }
 
 // Apply records an order.
-func (m *Machine) Apply(now time.Duration, order protocol.Order) {
+func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 	m.orderedAt, m.ports = now, order.AppPorts
 	if !m.fromNotice || order.Permit.Term != "" || MayDial(m.podIP, order.Holder.IP) {
 		m.holder, m.fromNotice = order.Holder, false
@@ -111,30 +112,30 @@ func (m *Machine) Apply(now time.Duration, order protocol.Order) {
 }
 
 // ends reports whether the app will get no new connection in this term.
-func (m *Machine) ends() bool {
+func (m *StateMachine) ends() bool {
 	return m.permit.Stage == protocol.Exiting || m.permit.Stage == protocol.Finishing
 }
 
 // Waits records that a new connection waits. The first one counts, even if its client gives up.
-func (m *Machine) Waits(now time.Duration) {
+func (m *StateMachine) Waits(now time.Duration) {
 	if m.ends() {
 		m.overdueAt = min(m.overdueAt, now+min(maxFinishWait, m.maxWait/3))
 	}
 }
 
 // Patience returns how long a new connection waits for an app that may accept it already.
-func (m *Machine) Patience() time.Duration { return m.maxWait / 10 * 9 }
+func (m *StateMachine) Patience() time.Duration { return m.maxWait / 10 * 9 }
 
 // Hurry records that a new connection has used up its patience, here or in a standby.
-func (m *Machine) Hurry() { m.hurried = true }
+func (m *StateMachine) Hurry() { m.hurried = true }
 
 // warms reports whether new connections wait for the probe's initial delay.
-func (m *Machine) warms() bool {
+func (m *StateMachine) warms() bool {
 	return m.permit.Stage == protocol.Serving && !m.hurried && m.permit.WarmAt <= m.began+m.Patience()
 }
 
 // Decide returns the decision at this time.
-func (m *Machine) Decide(now time.Duration) Decision {
+func (m *StateMachine) Decide(now time.Duration) Decision {
 	d := Decision{KillAt: Never, Until: Never}
 	before := func(t time.Duration) bool {
 		if now < t {
