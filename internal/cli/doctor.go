@@ -90,7 +90,8 @@ func (o *doctorOptions) diagnose(ctx context.Context, flags *settings.Flags, ver
 			return survey.Diagnosis{}, err
 		}
 		defer servers.Close()
-		return servers.Diagnose(ctx, o.names, survey.Lease{NodeTimeout: o.timeout, Quarantine: o.quarantine}), nil
+		lease := survey.LeaseSettings{NodeTimeout: o.timeout, Quarantine: o.quarantine}
+		return servers.Diagnose(ctx, o.names, lease), nil
 	}
 	k, err := connect(o.Config, "set --redis to "+flags.Allowed("redis"))
 	if err != nil {

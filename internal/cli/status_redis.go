@@ -184,7 +184,7 @@ func heldBy(l survey.Lock) string {
 	}
 }
 
-func answered(q survey.Quorum) string {
+func answered(q survey.VoteCount) string {
 	text := fmt.Sprintf("%d of %d nodes answered", q.Answered, q.Size)
 	if q.Ineligible > 0 {
 		text += fmt.Sprintf(", %d of them ineligible", q.Ineligible)
@@ -208,7 +208,7 @@ func token(l survey.Lock) string {
 	}
 }
 
-func writeNodes(w io.Writer, votes []survey.Vote) error {
+func writeNodes(w io.Writer, votes []survey.LockOnNode) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "  NODE\tHELD BY\tEXPIRES IN\tLATENCY")
 	for _, v := range votes {
@@ -226,7 +226,7 @@ func writeNodes(w io.Writer, votes []survey.Vote) error {
 	return table.Flush()
 }
 
-func writeIneligible(w io.Writer, votes []survey.Vote) {
+func writeIneligible(w io.Writer, votes []survey.LockOnNode) {
 	for _, v := range votes {
 		if v.Ineligible != "" {
 			fmt.Fprintf(w, "  node %s is ineligible: %s\n", v.Node, v.Ineligible)

@@ -122,7 +122,7 @@ func (m *lockStateMachine) probeAll(now time.Duration) {
 func (m *lockStateMachine) send(now time.Duration, i int, limit time.Duration, req Request) {
 	req.Keys = m.keys
 	if req.Op != OpRelease {
-		m.servers.permit(i, now, now+limit, &req)
+		m.servers.completeRequest(i, now, now+limit, &req)
 	}
 	m.out.sends = append(m.out.sends, send{node: i, request: req, at: now, until: now + limit})
 }

@@ -62,10 +62,9 @@ func (s *servers) answered(i int, fenceKey string, sent, now time.Duration, r Re
 	}
 }
 
-// permit completes a request to node i. It says whether the node may set an absent key (rules 2 to
-// 5), and until when (rule 12). The candidate sends the request now, and stops waiting for the
-// reply at until.
-func (s *servers) permit(i int, now, until time.Duration, req *Request) {
+// completeRequest adds to a request whether node i may set an absent key (rules 2 to 5), and until
+// when (rule 12). The candidate sends the request now, and stops waiting for the reply at until.
+func (s *servers) completeRequest(i int, now, until time.Duration, req *Request) {
 	h := &s.histories[i]
 	req.Quarantine = s.opt.Quarantine
 	if s.opt.ExpireCounters {

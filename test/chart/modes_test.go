@@ -27,7 +27,8 @@ func withMode(pod *corev1.Pod) *corev1.Pod {
 func (i installation) injected(pod *corev1.Pod) *corev1.Pod {
 	pod.Spec.ServiceAccountName, pod.Spec.Containers[0].Command = "default", []string{"/app"}
 	result := injection.Inject(pod, podplan.Request{Namespace: pod.Namespace}, injection.Settings{
-		Image: "sidecar", ToolImage: "tool", Quorums: map[string]injection.Quorum{"default": {Nodes: []string{"redis"}}},
+		Image: "sidecar", ToolImage: "tool",
+		Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"redis"}}},
 	})
 	i.Expect(result.Refusal).NotTo(HaveOccurred())
 	return result.Pod

@@ -85,7 +85,7 @@ func controllerMetrics(t *testing.T) target {
 	t.Helper()
 	registry := prometheus.NewRegistry()
 	hook := &webhook.Pods{Metrics: webhook.NewMetrics(registry), Log: logr.Discard()}
-	keeper := &certificates.Keeper{
+	keeper := &certificates.Renewer{
 		Client:    fake.NewClientBuilder().WithScheme(clientgoscheme.Scheme).Build(),
 		Secret:    types.NamespacedName{Namespace: namespace, Name: "podlease-webhook"},
 		Names:     []string{"podlease-webhook.podlease-system.svc"},

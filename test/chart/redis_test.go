@@ -416,7 +416,7 @@ func issueCertificate(t *testing.T, rendered []byte) (files map[string][]byte, a
 		t.Fatal(err)
 	}
 	key := types.NamespacedName{Namespace: namespace, Name: config.SecretName}
-	keeper := certificates.Keeper{
+	keeper := certificates.Renewer{
 		Client: fake.NewClientBuilder().WithScheme(scheme.Scheme).Build(), Secret: key, Names: config.DNSNames,
 		Lifetimes: certificates.RedisLifetimes,
 	}

@@ -15,17 +15,17 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// role is a ClusterRole of the chart, with one of its rights.
-type role struct {
+// clusterRole is a ClusterRole of the chart, with one of its rights.
+type clusterRole struct {
 	name, purpose string
 	right         authorizationv1.ResourceAttributes
 }
 
 var (
-	sidecarRole = role{"podlease-sidecar", "publish their role", authorizationv1.ResourceAttributes{
+	sidecarRole = clusterRole{"podlease-sidecar", "publish their role", authorizationv1.ResourceAttributes{
 		Verb: "patch", Resource: "pods", Subresource: "status",
 	}}
-	leasesRole = role{"podlease-sidecar-leases", "get a fencing token", authorizationv1.ResourceAttributes{
+	leasesRole = clusterRole{"podlease-sidecar-leases", "get a fencing token", authorizationv1.ResourceAttributes{
 		Verb: "patch", Group: "coordination.k8s.io", Resource: "leases",
 	}}
 )
@@ -34,7 +34,7 @@ var (
 // finds rights from other RoleBindings.
 func (e *examination) rights(ctx context.Context) (success string, err error) {
 	type grant struct {
-		role               role
+		role               clusterRole
 		namespace, account string
 	}
 	var wanted []grant

@@ -79,8 +79,8 @@ type Diagnosis struct {
 	Set []Check `json:"set"`
 }
 
-// Lease has the settings of the candidates that use the nodes.
-type Lease struct {
+// LeaseSettings are the settings of the candidates that use the nodes.
+type LeaseSettings struct {
 	NodeTimeout time.Duration
 	Quarantine  time.Duration
 }
@@ -98,7 +98,7 @@ const (
 
 // Diagnose checks all nodes. To check the permissions, it acquires and releases a lock with a
 // random name on each node.
-func (n *Nodes) Diagnose(ctx context.Context, names Names, lease Lease) Diagnosis {
+func (n *Nodes) Diagnose(ctx context.Context, names Names, lease LeaseSettings) Diagnosis {
 	d := Diagnosis{Verdict: Fit, Nodes: make([]Health, len(n.nodes))}
 	n.each(func(i int, node *redisnode.Node) {
 		e := examination{node: node, cfg: n.configs[i], lease: lease, keys: names.keys("podlease-doctor/" + rand.Text())}
@@ -117,7 +117,7 @@ func (n *Nodes) Diagnose(ctx context.Context, names Names, lease Lease) Diagnosi
 type examination struct {
 	node   *redisnode.Node
 	cfg    redisnode.Config
-	lease  Lease
+	lease  LeaseSettings
 	keys   redlock.Keys
 	health Health
 }
@@ -342,7 +342,7 @@ func (e *examination) clock(ctx context.Context, first reply) {
 }
 
 // checkSet runs the checks that need all nodes.
-func (d *Diagnosis) checkSet(lease Lease) {
+func (d *Diagnosis) checkSet(lease LeaseSettings) {
 	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.forbidden }) {
 		d.check("number", NotChecked, "the user lacks the rights for the checks",
 			"fix the errors above, and run doctor again")
@@ -415,7 +415,7 @@ func (d *Diagnosis) duplicates() {
 	d.check("distinct", Fit, fmt.Sprintf("different servers: %d", len(seen)), "")
 }
 
-func (d *Diagnosis) clocks(lease Lease) {
+func (d *Diagnosis) clocks(lease LeaseSettings) {
 	var offsets []time.Duration
 	for _, h := range d.Nodes {
 		if h.timed {

@@ -62,7 +62,7 @@ func TestDiagnosisCountsTheNodesThatMayStillFail(t *testing.T) {
 			for i := range tc.down {
 				d.Nodes = append(d.Nodes, Health{Node: fmt.Sprint("down-", i), Verdict: Unfit})
 			}
-			d.checkSet(Lease{})
+			d.checkSet(LeaseSettings{})
 			got := ""
 			for _, c := range d.Set {
 				got += fmt.Sprintf("%s %s %s → %s\n", c.Verdict, c.Name, c.Found, c.Advice)

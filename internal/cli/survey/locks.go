@@ -31,13 +31,13 @@ type Lock struct {
 	// greater.
 	FencingToken uint64 `json:"fencingToken"`
 	// TermToken is the current term's token, or 0 if the counters do not show it.
-	TermToken uint64 `json:"termToken"`
-	Quorum    Quorum `json:"quorum"`
-	Nodes     []Vote `json:"nodes"`
+	TermToken uint64       `json:"termToken"`
+	Quorum    VoteCount    `json:"quorum"`
+	Nodes     []LockOnNode `json:"nodes"`
 }
 
-// Quorum counts nodes and votes.
-type Quorum struct {
+// VoteCount counts nodes and votes.
+type VoteCount struct {
 	Size     int `json:"size"`
 	Needed   int `json:"needed"`
 	Answered int `json:"answered"`
@@ -51,8 +51,8 @@ type Quorum struct {
 	RefusedCredentials int `json:"refusedCredentials"`
 }
 
-// Vote is the state of one lock on one node.
-type Vote struct {
+// LockOnNode is the state of one lock on one node.
+type LockOnNode struct {
 	Node string `json:"node"`
 	// HeldBy is the identity of the candidate that has this node's vote, or empty.
 	HeldBy string `json:"heldBy"`
@@ -75,7 +75,7 @@ type Vote struct {
 // Lock reads the state of one lock from all nodes. It changes nothing. quarantine is that of the
 // candidates.
 func (n *Nodes) Lock(ctx context.Context, names Names, lock string, quarantine time.Duration) Lock {
-	l := Lock{Lock: plaintext.Escape(lock), Nodes: make([]Vote, len(n.nodes))}
+	l := Lock{Lock: plaintext.Escape(lock), Nodes: make([]LockOnNode, len(n.nodes))}
 	n.each(func(i int, node *redisnode.Node) {
 		l.Nodes[i] = vote(ctx, node, names.keys(lock), quarantine)
 	})
@@ -83,8 +83,8 @@ func (n *Nodes) Lock(ctx context.Context, names Names, lock string, quarantine t
 	return l
 }
 
-func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quarantine time.Duration) Vote {
-	v := Vote{Node: node.Name()}
+func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quarantine time.Duration) LockOnNode {
+	v := LockOnNode{Node: node.Name()}
 	r, err := ask(ctx, node, firstProbe(keys, quarantine))
 	if err != nil {
 		v.Error = err.Error()
@@ -147,8 +147,8 @@ func (l *Lock) count() {
 }
 
 // countNodes counts everything but the votes.
-func countNodes(nodes []Vote) Quorum {
-	q := Quorum{Size: len(nodes), Needed: redlock.Quorum(len(nodes))}
+func countNodes(nodes []LockOnNode) VoteCount {
+	q := VoteCount{Size: len(nodes), Needed: redlock.Quorum(len(nodes))}
 	for _, v := range nodes {
 		if v.Error == "" {
 			q.Answered++

@@ -60,11 +60,11 @@ type app struct {
 	scheme     *runtime.Scheme
 	manager    manager.Manager
 	live       client.Client
-	keeper     *certificates.Keeper
+	renewer    *certificates.Renewer
 	minor      int // of the API server's version
 	bindings   map[string]cache.Cache
-	quorums    map[string]tenants.Quorum // without their Users
-	namespaces *tenants.Namespaces       // for the webhooks, which only read
+	quorums    map[string]tenants.QuorumAccess // without their Users
+	namespaces *tenants.Namespaces             // for the webhooks, which only read
 	machines   *machines.Controller
 	pauses     roles.Pauses
 	caches     []kindCache
@@ -152,7 +152,7 @@ func newScheme() *runtime.Scheme {
 }
 
 func (a *app) newManager() error {
-	a.keeper = a.newKeeper()
+	a.renewer = a.newRenewer()
 	discovered := func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return a.live.RESTMapper(), nil }
 	var err error
 	a.manager, err = ctrl.NewManager(a.rest, ctrl.Options{
@@ -167,12 +167,12 @@ func (a *app) newManager() error {
 	if err != nil {
 		return fmt.Errorf("create the controller manager: %w", err)
 	}
-	return a.manager.Add(a.keeper)
+	return a.manager.Add(a.renewer)
 }
 
-func (a *app) newKeeper() *certificates.Keeper {
+func (a *app) newRenewer() *certificates.Renewer {
 	w := a.File.Webhook
-	k := &certificates.Keeper{
+	r := &certificates.Renewer{
 		Client:        a.live,
 		Secret:        types.NamespacedName{Namespace: a.Namespace, Name: w.SecretName},
 		External:      w.External,
@@ -183,8 +183,8 @@ func (a *app) newKeeper() *certificates.Keeper {
 		Labels:        tenants.OwnLabels(),
 		Log:           a.log.WithName("certificates"),
 	}
-	k.Register(metrics.Registry)
-	return k
+	r.Register(metrics.Registry)
+	return r
 }
 
 func (a *app) addPauses() (err error) {

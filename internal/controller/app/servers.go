@@ -49,7 +49,7 @@ func (a *app) addServers() error {
 	})
 	return errors.Join(
 		a.addServer("webhook", a.WebhookListen, hooks, &tls.Config{
-			MinVersion: tls.VersionTLS13, GetCertificate: a.keeper.GetCertificate,
+			MinVersion: tls.VersionTLS13, GetCertificate: a.renewer.GetCertificate,
 		}),
 		a.addServer("metrics", a.MetricsListen, metricsMux, nil),
 	)
@@ -161,7 +161,7 @@ func (a *app) afterStart(check healthz.Checker) healthz.Checker {
 	}
 }
 
-func (a *app) hasCertificate(r *http.Request) error { return a.keeper.Ready(r) }
+func (a *app) hasCertificate(r *http.Request) error { return a.renewer.Ready(r) }
 
 func (a *app) notDraining(*http.Request) error {
 	if a.draining.Load() {

@@ -18,7 +18,7 @@ import (
 
 // addNamespaces adds the caches that the webhooks and all terms share.
 func (a *app) addNamespaces() error {
-	a.bindings, a.quorums = map[string]cache.Cache{}, map[string]tenants.Quorum{}
+	a.bindings, a.quorums = map[string]cache.Cache{}, map[string]tenants.QuorumAccess{}
 	a.caches = append(a.caches, kindCache{a.manager.GetCache(), &corev1.Namespace{}})
 	var err error
 	for _, role := range []string{tenants.SidecarRole, tenants.LeasesRole} {
@@ -42,7 +42,7 @@ func (a *app) addNamespaces() error {
 func (a *app) newNamespaces(registry prometheus.Registerer) (n *tenants.Namespaces, err error) {
 	n = &tenants.Namespaces{
 		Client: a.manager.GetClient(), Live: a.live, ManageRBAC: a.File.ManageRBAC,
-		Bindings: a.bindings, Quorums: map[string]tenants.Quorum{},
+		Bindings: a.bindings, Quorums: map[string]tenants.QuorumAccess{},
 		Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("namespaces"),
 	}
 	for name, q := range a.quorums {
@@ -56,7 +56,7 @@ func (a *app) newNamespaces(registry prometheus.Registerer) (n *tenants.Namespac
 	return n, nil
 }
 
-func (a *app) newQuorum(name string, c config.Quorum) (q tenants.Quorum, err error) {
+func (a *app) newQuorum(name string, c config.Quorum) (q tenants.QuorumAccess, err error) {
 	if q.Namespaces, err = c.Selector(); err != nil || !c.HasSecret() {
 		return q, err
 	}
@@ -81,7 +81,7 @@ func (a *app) newUsers(name string, c config.Quorum, registry prometheus.Registe
 		Locks:  redisusers.Locks{Prefix: cmp.Or(c.KeyPrefix, redisusers.DefaultPrefix), Shared: a.File.CrossNamespaceLocks},
 	}
 	if c.Certificate != nil {
-		options.Authorities = (&certificates.Keeper{
+		options.Authorities = (&certificates.Renewer{
 			Client: a.live, Secret: types.NamespacedName{Namespace: a.Namespace, Name: c.Certificate.SecretName},
 			Labels: tenants.OwnLabels(), Names: c.Certificate.DNSNames, Lifetimes: certificates.RedisLifetimes,
 			Log: a.log.WithName("certificates"),

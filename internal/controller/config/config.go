@@ -194,11 +194,11 @@ func (c *File) Settings(version string, kubernetesMinor int) (injection.Settings
 		SecurityContext: c.Sidecar.SecurityContext,
 		KubernetesMinor: kubernetesMinor,
 		ClusterName:     c.ClusterName,
-		Quorums:         map[string]injection.Quorum{},
+		Quorums:         map[string]injection.QuorumSettings{},
 		Version:         version,
 	}
 	for name, q := range c.Quorums {
-		s.Quorums[name] = injection.Quorum{
+		s.Quorums[name] = injection.QuorumSettings{
 			Nodes: q.Nodes, SameAs: q.SameAs, KeyPrefix: q.KeyPrefix, Username: q.Username, Unusable: c.Unusable(name),
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Arbiter decides between conflicting Pods that the webhook has admitted at the same moment. It
-// changes nothing: package roles pauses the Pods that yield.
+// changes nothing: package roles pauses the Pods that have a rival.
 type Arbiter struct {
 	RoleLabel string
 	// MayUse reports whether a namespace may use a quorum.
@@ -49,12 +49,12 @@ type contender struct {
 	claim   claim
 }
 
-// claim says how much a Pod has to lose. A Pod that has yielded comes last, so that a decision stays
-// when another Pod arrives.
+// claim says how much a Pod has to lose. A Pod that is already paused comes last, so that a
+// decision stays when another Pod arrives.
 type claim int
 
 const (
-	hasYielded claim = iota
+	alreadyPaused claim = iota
 	neverRan
 	hasRun
 	holds
@@ -64,7 +64,7 @@ func newContender(pod *corev1.Pod, roleLabel string) contender {
 	c := contender{Pod: pod, list: nodelist.Of(pod), checked: pod.Labels[annotations.LockHash] != "", claim: neverRan}
 	switch sidecar := podview.SidecarStatus(pod); {
 	case pod.Annotations[annotations.Conflict] != "":
-		c.claim = hasYielded
+		c.claim = alreadyPaused
 	case pod.Labels[roleLabel] == annotations.RoleActive && sidecar.State.Running != nil:
 		c.claim = holds
 	case sidecar.State.Running != nil, sidecar.State.Terminated != nil, sidecar.RestartCount > 0:
@@ -78,7 +78,7 @@ func bySeniority(a, b contender) int {
 		cmp.Compare(a.UID, b.UID))
 }
 
-// pauses reports whether the other Pod must yield to this one, unless it is senior. Two Pods of older
+// pauses reports whether this Pod pauses the other one, unless that is senior. Two Pods of older
 // releases stay as they are, because an upgrade must not stop a working holder. Users can give any
 // Pod the sidecar's labels and flags, so a Pod of another namespace needs access to the quorum.
 func (c contender) pauses(other contender, mayUse func(namespace, quorum string) bool) bool {
@@ -89,11 +89,12 @@ func (c contender) pauses(other contender, mayUse func(namespace, quorum string)
 	return c.Namespace == other.Namespace || mayUse(c.Namespace, status.Quorum)
 }
 
-// decide lets each Pod yield to a senior one. A senior Pod yields only if it may not pause its junior.
+// decide pauses each Pod that conflicts with a senior one. It pauses the senior Pod only if that
+// may not pause its junior.
 func decide(contenders []contender, mayUse func(namespace, quorum string) bool) Rivals {
 	rivals := Rivals{}
 	var kept []contender // one for each list, release and namespace
-	yields := func(c contender) bool {
+	findRival := func(c contender) bool {
 		n := slices.IndexFunc(kept, func(k contender) bool { return rivals[k.Pod] == nil && k.pauses(c, mayUse) })
 		if n >= 0 {
 			rivals[c.Pod] = kept[n].Pod
@@ -105,13 +106,13 @@ func decide(contenders []contender, mayUse func(namespace, quorum string) bool) 
 		alike := func(k contender) bool {
 			return k.checked == c.checked && k.list == c.list && k.Namespace == c.Namespace
 		}
-		if !yields(c) && !slices.ContainsFunc(kept, alike) {
+		if !findRival(c) && !slices.ContainsFunc(kept, alike) {
 			kept = append(kept, c)
 		}
 	}
 	for _, c := range contenders {
 		if rivals[c.Pod] == nil {
-			yields(c)
+			findRival(c)
 		}
 	}
 	return rivals

@@ -36,7 +36,7 @@ func podOn(id, lock, nodes string, changes ...func(*corev1.Pod)) *corev1.Pod {
 
 func oldRelease(pod *corev1.Pod) { pod.Labels = nil }
 func finished(pod *corev1.Pod)   { pod.Status.Phase = corev1.PodSucceeded }
-func yielded(pod *corev1.Pod)    { pod.Annotations = map[string]string{annotations.Conflict: "shop/b"} }
+func paused(pod *corev1.Pod)     { pod.Annotations = map[string]string{annotations.Conflict: "shop/b"} }
 
 func deleted(sinceGraceEnd time.Duration) func(*corev1.Pod) {
 	return func(pod *corev1.Pod) {
@@ -101,7 +101,7 @@ func TestCheckFailsWithoutTheAPIServer(t *testing.T) {
 	}
 }
 
-func TestWhichPodYields(t *testing.T) {
+func TestWhichPodIsPaused(t *testing.T) {
 	on := func(name, nodes string, changes ...func(*corev1.Pod)) *corev1.Pod {
 		return podOn("shop/"+name, "shop/x", nodes, changes...)
 	}
@@ -129,17 +129,17 @@ func TestWhichPodYields(t *testing.T) {
 		"one more node":          {[]*corev1.Pod{on("a", oldNodes), on("b", oldNodes+",d:1")}, ""},
 		"the later one":          {[]*corev1.Pod{on("b", oldNodes), on("a", newNodes), on("c", newNodes)}, "b"},
 		"two steps at once":      {[]*corev1.Pod{on("a", oldNodes), on("b", "a:1,b:1"), on("c", oldNodes+",d:1")}, "c"},
-		"a decision stays":       {[]*corev1.Pod{on("a", oldNodes, yielded), on("b", newNodes)}, "a"},
-		"the rival has gone":     {[]*corev1.Pod{on("a", oldNodes, yielded)}, ""},
+		"a decision stays":       {[]*corev1.Pod{on("a", oldNodes, paused), on("b", newNodes)}, "a"},
+		"the rival has gone":     {[]*corev1.Pod{on("a", oldNodes, paused)}, ""},
 		"from an old replica":    {[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, oldRelease)}, "b"},
 		"both of older releases": {[]*corev1.Pod{on("a", oldNodes, oldRelease), on("b", newNodes, oldRelease)}, ""},
 		"a Pod that never ran":   {[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, ran), on("c", oldNodes)}, "a"},
 		"the holder stays":       {[]*corev1.Pod{on("a", newNodes, ran), on("b", oldNodes, holder)}, "a"},
 		"a paused Pod has started, and its rival may do so at any time": {
-			[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, ran, yielded)}, "b"},
+			[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, ran, paused)}, "b"},
 		"a namespace with access": {
 			[]*corev1.Pod{in("guest/a", "closed", newNodes, holder), in("shop/b", "open", oldNodes, holder)}, "b"},
-		"a namespace without access yields itself": {[]*corev1.Pod{
+		"a namespace without access is paused itself": {[]*corev1.Pod{
 			in("guest/a", "open", newNodes, holder), in("shop/b", "closed", oldNodes, holder),
 			in("shop/c", "closed", oldNodes)}, "a"},
 		"namespaces without access to each other": {
@@ -155,7 +155,7 @@ func TestWhichPodYields(t *testing.T) {
 			}
 		}
 		if got != c.want || err != nil {
-			t.Errorf("%s: %q yield, want %q; error %v", name, got, c.want, err)
+			t.Errorf("%s: %q are paused, want %q; error %v", name, got, c.want, err)
 		}
 	}
 }

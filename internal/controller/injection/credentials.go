@@ -40,7 +40,7 @@ func SecretKeys(data map[string][]byte) []string {
 }
 
 // secretArgs returns the sidecar's flags for the quorum's Secret, and the keys that no flag uses.
-func (q Quorum) secretArgs() (args, unused []string) {
+func (q QuorumSettings) secretArgs() (args, unused []string) {
 	unused = slices.Clone(q.SecretKeys)
 	use := func(f secretFile, node, key string) {
 		args = append(args, "--"+f.flag+"="+node+secretPath+"/"+key)
@@ -61,7 +61,7 @@ func (q Quorum) secretArgs() (args, unused []string) {
 }
 
 // keyOf returns the key with a node's own file, or an empty string.
-func (q Quorum) keyOf(node nodes.Node, f secretFile) string {
+func (q QuorumSettings) keyOf(node nodes.Node, f secretFile) string {
 	host, port, err := net.SplitHostPort(node.Endpoint)
 	if err != nil {
 		return "" // a socket

@@ -10,7 +10,7 @@ import (
 )
 
 func TestEachNodeGetsItsOwnKeysOfTheSecret(t *testing.T) {
-	r := injection.Inject(pod(), request, settings().WithQuorum("default", injection.Quorum{
+	r := injection.Inject(pod(), request, settings().WithQuorum("default", injection.QuorumSettings{
 		Nodes: []string{"rediss://A.example:1/2", "b:1", "b:2", "[::1]:1", "c:1"},
 		SecretKeys: injection.SecretKeys(map[string][]byte{
 			"password": nil, "a.example.ca.crt": nil, "b.password": nil, "b_2.password": nil, "__1.username": nil,

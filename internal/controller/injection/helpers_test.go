@@ -23,7 +23,7 @@ func settings() injection.Settings {
 		Image:        "example.com/podlease-sidecar:1",
 		ToolImage:    "example.com/podlease:1",
 		Version:      "1.0.0",
-		Quorums: map[string]injection.Quorum{
+		Quorums: map[string]injection.QuorumSettings{
 			// The Secret has priority over the user name.
 			"default": {Nodes: []string{"r0:6379", "r1:6379", "r2:6379"}, Username: "unused",
 				SecretKeys: []string{"username", "password"}},

@@ -25,15 +25,15 @@ type Settings struct {
 	// ClusterName is a prefix of the sidecar's identity. It may be empty.
 	ClusterName string
 	// Quorums has the sets of Redis nodes. The keys are the names of the quorums.
-	Quorums map[string]Quorum
+	Quorums map[string]QuorumSettings
 	// Version is the version of podlease, for the status annotation.
 	Version string
 	// KubernetesMinor is the minor version of the API server, such as 30.
 	KubernetesMinor int
 }
 
-// Quorum is one set of Redis nodes.
-type Quorum struct {
+// QuorumSettings say how a Pod's sidecar reaches one named set of Redis nodes.
+type QuorumSettings struct {
 	// Nodes are addresses in the format of the sidecar's flag --redis.
 	Nodes []string
 	// SameAs names the same servers by other addresses. It may be empty.
@@ -66,7 +66,7 @@ type Result struct {
 }
 
 // WithQuorum returns a copy of the settings in which q replaces the named quorum.
-func (s Settings) WithQuorum(name string, q Quorum) Settings {
+func (s Settings) WithQuorum(name string, q QuorumSettings) Settings {
 	s.Quorums = maps.Clone(s.Quorums)
 	s.Quorums[name] = q
 	return s

@@ -38,7 +38,7 @@ func TestTrimKeepsTheStatusOfAPodWithLongNames(t *testing.T) {
 	p := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: long[:63], Command: []string{"app"}}}}}
 	p.Name, p.Annotations = long, map[string]string{annotations.Inject: "true", annotations.OnLoss: "exec"}
 	r := injection.Inject(p, podplan.Request{Namespace: "shop"},
-		injection.Settings{Image: long, Quorums: map[string]injection.Quorum{"default": {}}})
+		injection.Settings{Image: long, Quorums: map[string]injection.QuorumSettings{"default": {}}})
 	if r.Refusal != nil {
 		t.Fatal(r.Refusal)
 	}

@@ -12,7 +12,9 @@ import (
 func CheckOffline(w Workload, c Cluster) Result {
 	return Check(w, injection.Settings{
 		Installation: c.Installation(), KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool",
-		Quorums: map[string]injection.Quorum{podsettings.QuorumOf(w.Template.Annotations): {Nodes: []string{"redis"}}},
+		Quorums: map[string]injection.QuorumSettings{
+			podsettings.QuorumOf(w.Template.Annotations): {Nodes: []string{"redis"}},
+		},
 	}, c)
 }
 

@@ -215,7 +215,7 @@ func TestCheckAtApplyNamesTheSettingOfAnotherMesh(t *testing.T) {
 }
 
 func settings() injection.Settings {
-	return injection.Settings{Quorums: map[string]injection.Quorum{"default": {Nodes: []string{"redis:6379"}}}}
+	return injection.Settings{Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"redis:6379"}}}}
 }
 
 // pod returns a Pod with one app container and the annotation podlease.io/inject.

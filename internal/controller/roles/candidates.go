@@ -25,7 +25,7 @@ type candidate struct {
 	app      appState
 	known    corev1.PodCondition // podlease.io/command-works, as the last plan has left it
 	trial    trialRecord
-	machine  machines.Machine
+	machine  machines.Status
 }
 
 func newCandidate(pod *corev1.Pod, roleLabel string) candidate {

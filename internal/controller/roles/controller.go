@@ -160,7 +160,7 @@ func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod
 		return s, err
 	}
 	f := facts{pods: pods, newest: newest, cordoned: c.cordons.all(), roleLabel: c.RoleLabel, now: s.now}
-	f.machines = map[types.UID]machines.Machine{}
+	f.machines = map[types.UID]machines.Status{}
 	for _, pod := range pods {
 		f.machines[pod.UID] = c.Machines.Of(pod)
 	}

@@ -62,7 +62,7 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 	} {
 		cordoned := map[string]time.Time{"cordoned": today.Add(-time.Minute), "just": today.Add(-time.Second)}
 		f := facts{pods: c.pods, newest: c.newest, cordoned: cordoned}
-		f.machines = map[types.UID]machines.Machine{"uid-dead": {Silent: true}}
+		f.machines = map[types.UID]machines.Status{"uid-dead": {Silent: true}}
 		t.Run(name, func(t *testing.T) { expectPlanOf(t, f, c.want) })
 	}
 }

@@ -201,9 +201,9 @@ func (c *cluster) runController() {
 	f := facts{roleLabel: annotations.Role, now: c.now, newest: map[string]revision{
 		c.kind + "/orders": {c.revisionName(c.newest), c.minReady},
 	}}
-	f.machines = map[types.UID]machines.Machine{}
+	f.machines = map[types.UID]machines.Status{}
 	for _, p := range c.pods {
-		f.pods, f.machines[p.UID] = append(f.pods, cached(c.t, p.Pod)...), p.machine.Machine
+		f.pods, f.machines[p.UID] = append(f.pods, cached(c.t, p.Pod)...), p.machine.Status
 	}
 	plan := makePlan(f)
 	c.deliveries.holdBack(election{}, f.pods, &plan, c.now)

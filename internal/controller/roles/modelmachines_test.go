@@ -15,10 +15,10 @@ import (
 
 // modelMachine is the machine of one Pod. While it is away, the Pod's object stays as it is.
 type modelMachine struct {
-	machines.Machine // as the controller knows it
-	heartbeat        time.Time
-	awaySince        time.Time // zero while it works
-	fault            fault
+	machines.Status // as the controller knows it
+	heartbeat       time.Time
+	awaySince       time.Time // zero while it works
+	fault           fault
 }
 
 type fault struct {
@@ -41,7 +41,7 @@ func (c *cluster) strike(p *modelPod, f fault) { p.machine.awaySince, p.machine.
 func (c *cluster) runMachines() {
 	for _, p := range c.pods {
 		m := &p.machine
-		before, age := m.Machine, c.now.Sub(m.heartbeat)
+		before, age := m.Status, c.now.Sub(m.heartbeat)
 		if !p.reachable() {
 			c.stayAway(p)
 		}
@@ -49,11 +49,12 @@ func (c *cluster) runMachines() {
 		case !p.reachable():
 			m.Silent = age > 10*time.Second
 		case m.Silent:
-			m.Machine, m.heartbeat = machines.Machine{LastSilence: machines.Silence{From: m.heartbeat, Until: c.now}}, c.now
+			m.Status = machines.Status{LastSilence: machines.Silence{From: m.heartbeat, Until: c.now}}
+			m.heartbeat = c.now
 		case age >= 10*time.Second:
 			m.heartbeat = c.now
 		}
-		c.changed = c.changed || m.Machine != before
+		c.changed = c.changed || m.Status != before
 	}
 }
 

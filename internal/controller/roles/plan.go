@@ -31,10 +31,10 @@ const (
 
 // facts is all that a plan depends on.
 type facts struct {
-	pods      []*corev1.Pod                  // of one lock
-	newest    map[string]revision            // by workload
-	cordoned  map[string]time.Time           // since when, by the name of the Kubernetes node
-	machines  map[types.UID]machines.Machine // by Pod
+	pods      []*corev1.Pod                 // of one lock
+	newest    map[string]revision           // by workload
+	cordoned  map[string]time.Time          // since when, by the name of the Kubernetes node
+	machines  map[types.UID]machines.Status // by Pod
 	roleLabel string
 	now       time.Time
 }

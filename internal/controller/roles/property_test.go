@@ -17,7 +17,7 @@ var seeds = flag.Uint64("seeds", 200, "how many rollouts TestRolloutsEndAsInKube
 
 var modelSettings = injection.Settings{
 	Image: "podlease-sidecar:v1", ToolImage: "podlease-exec:v1", Version: "v1",
-	Quorums: map[string]injection.Quorum{"default": {Nodes: []string{"redis:6379"}}},
+	Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"redis:6379"}}},
 }
 
 // scenario is a workload and its next release.

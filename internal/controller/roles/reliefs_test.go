@@ -48,7 +48,7 @@ func TestStandbysRelieveAHolderThatKubernetesHasGivenUp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := makePlan(facts{
 				pods: cached(t, c.pods...), roleLabel: annotations.Role, now: today,
-				machines: map[types.UID]machines.Machine{
+				machines: map[types.UID]machines.Status{
 					"uid-lost": {Silent: true, GivenUp: today}, "uid-late": {Silent: true, GivenUp: today.Add(time.Minute)},
 				},
 			})

@@ -21,8 +21,8 @@ const (
 	firstPause, longestPause = 10 * time.Minute, 24 * time.Hour
 )
 
-// quorum is the state of one StatefulSet of Redis Pods.
-type quorum struct {
+// quorumPods is the state of one StatefulSet of Redis Pods.
+type quorumPods struct {
 	set  *appsv1.StatefulSet
 	pods []*corev1.Pod
 	// usable are the machines that accept such a Pod, by name.
@@ -30,14 +30,14 @@ type quorum struct {
 }
 
 // scheduled reports whether all Pods exist, and each has a machine.
-func (q quorum) scheduled() bool {
+func (q quorumPods) scheduled() bool {
 	return q.set.Spec.Replicas != nil && len(q.pods) == int(*q.set.Spec.Replicas) &&
 		!slices.ContainsFunc(q.pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName == "" })
 }
 
 // settled reports whether all Pods are up to date and Ready. A Redis Pod is Ready only after its
 // quarantine.
-func (q quorum) settled() bool {
+func (q quorumPods) settled() bool {
 	busy := func(pod *corev1.Pod) bool {
 		return pod.DeletionTimestamp != nil ||
 			pod.Labels[appsv1.ControllerRevisionHashLabelKey] != q.set.Status.UpdateRevision ||
@@ -50,7 +50,7 @@ func (q quorum) settled() bool {
 }
 
 // crowded returns the Pods that share their machine with an earlier one.
-func (q quorum) crowded() (pods []*corev1.Pod) {
+func (q quorumPods) crowded() (pods []*corev1.Pod) {
 	var placed []placement.Pod
 	byName := map[string]*corev1.Pod{}
 	for _, pod := range q.pods {
@@ -65,7 +65,7 @@ func (q quorum) crowded() (pods []*corev1.Pod) {
 // targets returns the usable machines without a Pod of the quorum that no eviction has tried. It
 // returns none during the drain of a machine with a Redis Pod, which needs the disruption budget for
 // itself.
-func (q quorum) targets(failed attempts) []string {
+func (q quorumPods) targets(failed attempts) []string {
 	free := sets.KeySet(q.usable).Difference(failed.machines)
 	for _, pod := range q.pods {
 		if _, usable := q.usable[pod.Spec.NodeName]; !usable {

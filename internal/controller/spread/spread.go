@@ -62,7 +62,7 @@ func (s *Spreader) Start(ctx context.Context) error {
 }
 
 func (s *Spreader) check(ctx context.Context) (err error) {
-	q := quorum{set: &appsv1.StatefulSet{}}
+	q := quorumPods{set: &appsv1.StatefulSet{}}
 	err = s.Live.Get(ctx, s.StatefulSet, q.set)
 	if err != nil || q.set.Annotations[annotations.Spread] != annotations.True {
 		return client.IgnoreNotFound(err)
@@ -151,7 +151,7 @@ func (s *Spreader) eachPodOn(ctx context.Context, node string, visit func(*corev
 
 // skipFull returns the targets from the first one that has room for the Pod. It examines only some,
 // in the random order of the targets, so a later check examines others.
-func (s *Spreader) skipFull(ctx context.Context, q quorum, targets []string, pod *corev1.Pod) ([]string, error) {
+func (s *Spreader) skipFull(ctx context.Context, q quorumPods, targets []string, pod *corev1.Pod) ([]string, error) {
 	for n, name := range targets[:min(len(targets), mostExamined)] {
 		left := q.usable[name].empty()
 		if err := s.eachPodOn(ctx, name, left.take); err != nil {
@@ -184,7 +184,7 @@ func (s *Spreader) mayReturn(ctx context.Context, m machine, pod *corev1.Pod) (b
 
 // toleratesRestart knows more than the Ready conditions, which outlast a dead machine by about 50 s.
 // While a quorum grows, sidecars may also have a list of only two nodes.
-func (s *Spreader) toleratesRestart(ctx context.Context, q quorum) (bool, error) {
+func (s *Spreader) toleratesRestart(ctx context.Context, q quorumPods) (bool, error) {
 	if !s.AllAnswer() || slices.ContainsFunc(q.pods, func(pod *corev1.Pod) bool { return s.Machines.Of(pod).Silent }) {
 		return false, nil
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// Quorum configures which namespaces may use a quorum, and how they get its credentials.
-type Quorum struct {
+// QuorumAccess configures which namespaces may use a quorum, and how they get its credentials.
+type QuorumAccess struct {
 	// Namespaces selects the namespaces that may use the quorum. Nil selects all namespaces.
 	Namespaces labels.Selector
 	// Copies is a cache of the quorum's Secrets in all namespaces, trimmed by [TrimSecret]. It is
@@ -60,7 +60,7 @@ func (n *Namespaces) SecretKeys(ctx context.Context, namespace, quorum string) (
 }
 
 // source reads the Secret that the controller copies.
-func (q Quorum) source(ctx context.Context, quorum string) (*corev1.Secret, error) {
+func (q QuorumAccess) source(ctx context.Context, quorum string) (*corev1.Secret, error) {
 	secret := &corev1.Secret{}
 	err := q.Sources.Get(ctx, q.Source, secret)
 	if apierrors.IsNotFound(err) {
@@ -76,7 +76,7 @@ func (q Quorum) source(ctx context.Context, quorum string) (*corev1.Secret, erro
 }
 
 // provided reads a Secret that a user creates.
-func (q Quorum) provided(ctx context.Context, namespace, quorum string) (*corev1.Secret, error) {
+func (q QuorumAccess) provided(ctx context.Context, namespace, quorum string) (*corev1.Secret, error) {
 	secret, key := &corev1.Secret{}, copyKey(namespace, quorum)
 	err := q.Copies.Get(ctx, key, secret)
 	if apierrors.IsNotFound(err) {
@@ -137,7 +137,7 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 // credentials returns the content of the quorum's Secret for a namespace. It returns nil if the
 // Redis nodes do not accept the credentials yet. When they do, the controller reconciles the
 // namespace again.
-func (q Quorum) credentials(ctx context.Context, namespace, quorum string) (map[string][]byte, error) {
+func (q QuorumAccess) credentials(ctx context.Context, namespace, quorum string) (map[string][]byte, error) {
 	if q.Users != nil {
 		return q.Users.Credentials(namespace)
 	}

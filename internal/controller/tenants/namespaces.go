@@ -62,7 +62,7 @@ type Namespaces struct {
 	Bindings map[string]cache.Cache
 	// ManageRBAC is false if users create the RoleBindings themselves.
 	ManageRBAC bool
-	Quorums    map[string]Quorum
+	Quorums    map[string]QuorumAccess
 	Events     events.EventRecorder
 	Log        logr.Logger
 

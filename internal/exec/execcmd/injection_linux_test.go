@@ -32,7 +32,8 @@ func injected(t *testing.T, wait string, probe corev1.ProbeHandler) *corev1.Pod 
 		}}},
 	}
 	r := injection.Inject(pod, podplan.Request{Namespace: "shop"}, injection.Settings{
-		Image: "sidecar", ToolImage: "tool", Quorums: map[string]injection.Quorum{"default": {Nodes: []string{"r:6379"}}},
+		Image: "sidecar", ToolImage: "tool",
+		Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"r:6379"}}},
 	})
 	if r.Refusal != nil || r.Pod == nil {
 		t.Fatalf("refused: %v", r.Refusal)

@@ -67,9 +67,9 @@ type Document struct {
 	GracePeriodMs int64 `json:"gracePeriodMs,omitempty"`
 	// Deletion says how sure the sidecar is that its Pod is being deleted. It is empty unless Draining
 	// or Retired, and in the document of an older sidecar.
-	Deletion Deletion `json:"deletion,omitempty"`
-	Quorum   Quorum   `json:"quorum"`
-	Draining bool     `json:"draining"`
+	Deletion Deletion  `json:"deletion,omitempty"`
+	Quorum   VoteCount `json:"quorum"`
+	Draining bool      `json:"draining"`
 	// Retired says that the workload will be stopped soon, and may act until then.
 	Retired bool `json:"retired,omitempty"`
 	// State is one of the values of election.State, for programs.
@@ -96,8 +96,8 @@ func (t Time) MarshalJSON() ([]byte, error) {
 	return t.UTC().AppendFormat(make([]byte, 0, len(timeFormat)), timeFormat), nil
 }
 
-// Quorum is how many votes the candidate's lease has.
-type Quorum struct {
+// VoteCount is how many votes the candidate's lease has.
+type VoteCount struct {
 	Size   int `json:"size"`   // configured nodes
 	Needed int `json:"needed"` // votes that make a lease
 	Held   int `json:"held"`   // valid votes

@@ -66,8 +66,8 @@ func LeaseName(lock string) string {
 	return fmt.Sprintf("podlease-%.200s-%s", readable, hex.EncodeToString(sum[:4]))
 }
 
-// lease has the fields of the object that a Source uses.
-type lease struct {
+// leaseObject has the fields of the object that a Source uses.
+type leaseObject struct {
 	APIVersion string   `json:"apiVersion"`
 	Kind       string   `json:"kind"`
 	Metadata   metadata `json:"metadata"`
@@ -129,7 +129,7 @@ func nextToken(last uint64, now time.Time) uint64 {
 	return last + 1
 }
 
-func (l *lease) token() (uint64, error) {
+func (l *leaseObject) token() (uint64, error) {
 	text, found := l.Metadata.Annotations[annotations.FencingToken]
 	if !found {
 		return 0, nil
@@ -143,10 +143,10 @@ func (l *lease) token() (uint64, error) {
 	return token, nil
 }
 
-func (s *Source) get(ctx context.Context) (old *lease, found bool, err error) {
+func (s *Source) get(ctx context.Context) (old *leaseObject, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	old = &lease{}
+	old = &leaseObject{}
 	err = s.cfg.API.Do(ctx, apiserver.Request{Method: http.MethodGet, Path: append(s.path(), s.name)}, old)
 	if r := apiserver.Refused(err); r != nil && r.Code == http.StatusNotFound && r.Reason == "NotFound" {
 		return old, false, nil
@@ -154,7 +154,7 @@ func (s *Source) get(ctx context.Context) (old *lease, found bool, err error) {
 	return old, err == nil, err
 }
 
-func (s *Source) put(ctx context.Context, l *lease, found bool) error {
+func (s *Source) put(ctx context.Context, l *leaseObject, found bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r := apiserver.Request{Method: http.MethodPost, Path: s.path(), ContentType: apiserver.JSON, Body: l}
@@ -168,7 +168,7 @@ func (s *Source) put(ctx context.Context, l *lease, found bool) error {
 
 // withToken returns the object with the new token. The API server accepts it only if the old one is
 // still current.
-func (s *Source) withToken(old *lease, token uint64) *lease {
+func (s *Source) withToken(old *leaseObject, token uint64) *leaseObject {
 	l := *old
 	l.APIVersion, l.Kind = "coordination.k8s.io/v1", "Lease"
 	l.Metadata.Name, l.Metadata.Namespace = s.name, s.cfg.Namespace

@@ -26,13 +26,13 @@ var _ election.TokenSource = (*Source)(nil)
 type fakeAPIServer struct {
 	mu      sync.Mutex
 	version int
-	object  *lease
+	object  *leaseObject
 	silent  bool // it does not answer
 	status  int  // it answers every request with this status; 0: it works
 }
 
 func (s *fakeAPIServer) RoundTrip(req *http.Request) (*http.Response, error) {
-	var sent lease
+	var sent leaseObject
 	if req.Body != nil {
 		_ = json.NewDecoder(req.Body).Decode(&sent) // a GET has no body
 	}
@@ -162,7 +162,7 @@ func TestNextRetriesConflictsUntilItsContextEnds(t *testing.T) {
 func TestNextRejectsAnInvalidCounter(t *testing.T) {
 	for _, text := range []string{"", "x", "-1", "9007199254740991", "99999999999999999999"} {
 		stored := metadata{Annotations: map[string]string{annotations.FencingToken: text}}
-		server := &fakeAPIServer{object: &lease{Metadata: stored}}
+		server := &fakeAPIServer{object: &leaseObject{Metadata: stored}}
 		if token, err := newSource(t, server).Next(t.Context()); err == nil || token != 0 {
 			t.Errorf("annotation %q: token %d, error %v, want 0 and an error", text, token, err)
 		}

@@ -50,7 +50,7 @@ func answersAs(role, reason string) *sidecar {
 	s := &sidecar{Document: sidecarclient.Document{
 		Lock: "any", Identity: "any", Role: role, Active: role == "active", Reason: reason, State: "held-by-other",
 		Since: sidecarclient.Time{Time: time.Now().Add(-3 * time.Hour)}, AsOf: sidecarclient.Time{Time: time.Now()},
-		Quorum: sidecarclient.Quorum{Size: 3, Needed: 2},
+		Quorum: sidecarclient.VoteCount{Size: 3, Needed: 2},
 	}}
 	if s.Active {
 		s.State, s.FencingToken = "active", 42

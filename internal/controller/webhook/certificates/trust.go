@@ -34,22 +34,22 @@ func bundles(object client.Object) []*[]byte {
 
 // trust adds the wanted authorities to a configuration. It removes other authorities after the
 // overlap.
-func (k *Keeper) trust(ctx context.Context, object client.Object, wanted []*x509.Certificate) error {
-	if err := k.Client.Get(ctx, client.ObjectKeyFromObject(object), object); err != nil {
+func (r *Renewer) trust(ctx context.Context, object client.Object, wanted []*x509.Certificate) error {
+	if err := r.Client.Get(ctx, client.ObjectKeyFromObject(object), object); err != nil {
 		return fmt.Errorf("read %s: %w", object.GetName(), err)
 	}
 	before, ok := object.DeepCopyObject().(client.Object)
 	if !ok {
 		return fmt.Errorf("%T cannot be copied", object)
 	}
-	if !update(object, wanted, k.now(), k.Lifetimes.Overlap) {
+	if !update(object, wanted, r.now(), r.Lifetimes.Overlap) {
 		return nil
 	}
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-	if err := k.Client.Patch(ctx, object, patch); err != nil {
+	if err := r.Client.Patch(ctx, object, patch); err != nil {
 		return fmt.Errorf("write the authority to %s: %w", object.GetName(), err)
 	}
-	k.Log.Info("webhook configuration updated with the authority", "name", object.GetName(), "authorities", len(wanted))
+	r.Log.Info("webhook configuration updated with the authority", "name", object.GetName(), "authorities", len(wanted))
 	return nil
 }
 

@@ -44,7 +44,7 @@ func TestWhenAPodIsGivenUp(t *testing.T) {
 		"a kubelet without its runtime": {stranded, beat(time.Second), now.Add(restoreTime)},
 		"an outage of the API server":   {stranded, afterOutage, now.Add(restoreTime)},
 	} {
-		if got := machineOf(c.pod, c.last, now).GivenUp; !got.Equal(c.want) {
+		if got := statusOf(c.pod, c.last, now).GivenUp; !got.Equal(c.want) {
 			t.Errorf("%s: given up at %v, want %v", name, got, c.want)
 		}
 	}

@@ -32,8 +32,8 @@ const (
 	refreshTimeout = 5 * time.Second
 )
 
-// Keeper keeps the certificate of one server up to date.
-type Keeper struct {
+// Renewer keeps the certificate of one server up to date.
+type Renewer struct {
 	// Client reads and writes without a cache.
 	Client client.Client
 	// Secret has the certificate.
@@ -60,37 +60,37 @@ type Keeper struct {
 }
 
 // NeedLeaderElection returns false, because every replica has a server.
-func (*Keeper) NeedLeaderElection() bool { return false }
+func (*Renewer) NeedLeaderElection() bool { return false }
 
 // Register adds the metric for the expiry of the certificate.
-func (k *Keeper) Register(registry prometheus.Registerer) {
+func (r *Renewer) Register(registry prometheus.Registerer) {
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "podlease_certificate_expiry_timestamp_seconds",
 		Help: "When the certificate of the webhooks expires, in seconds since 1970.",
-	}, func() float64 { return float64(k.expiry.Load()) }))
+	}, func() float64 { return float64(r.expiry.Load()) }))
 }
 
 // GetCertificate returns the current certificate, for the TLS configuration of the server.
-func (k *Keeper) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if c := k.served.Load(); c != nil {
+func (r *Renewer) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if c := r.served.Load(); c != nil {
 		return c, nil
 	}
 	return nil, errors.New("no certificate yet")
 }
 
 // Ready is a health check. It fails until the server has a certificate that the API server trusts.
-func (k *Keeper) Ready(*http.Request) error {
-	_, err := k.GetCertificate(nil)
+func (r *Renewer) Ready(*http.Request) error {
+	_, err := r.GetCertificate(nil)
 	return err
 }
 
 // Start refreshes the certificate until ctx ends.
-func (k *Keeper) Start(ctx context.Context) error {
+func (r *Renewer) Start(ctx context.Context) error {
 	for {
-		wait := cmp.Or(k.Interval, defaultInterval)
-		if err := k.refresh(ctx); err != nil && ctx.Err() == nil {
+		wait := cmp.Or(r.Interval, defaultInterval)
+		if err := r.refresh(ctx); err != nil && ctx.Err() == nil {
 			if !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) { // another replica was faster
-				k.Log.Error(err, "webhook certificate not refreshed")
+				r.Log.Error(err, "webhook certificate not refreshed")
 			}
 			wait = retryInterval
 		}
@@ -102,93 +102,93 @@ func (k *Keeper) Start(ctx context.Context) error {
 	}
 }
 
-func (k *Keeper) now() time.Time {
-	if k.Now == nil {
+func (r *Renewer) now() time.Time {
+	if r.Now == nil {
 		return time.Now()
 	}
-	return k.Now()
+	return r.Now()
 }
 
 // refresh reads or renews the Secret, adds the authority to the webhook configurations, and then
 // serves the certificate.
-func (k *Keeper) refresh(ctx context.Context) error {
+func (r *Renewer) refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	m, err := k.material(ctx)
+	m, err := r.material(ctx)
 	if err != nil {
 		return err
 	}
 	pair, err := m.pair()
 	if err != nil {
-		return fmt.Errorf("use Secret %s: %w", k.Secret, err)
+		return fmt.Errorf("use Secret %s: %w", r.Secret, err)
 	}
-	if err := k.trustAll(ctx, m); err != nil {
+	if err := r.trustAll(ctx, m); err != nil {
 		return err
 	}
-	k.serve(pair, m[certificateKey])
+	r.serve(pair, m[certificateKey])
 	return nil
 }
 
 // Issue issues or renews a certificate for a server that reads the Secret itself. It returns the
 // authorities that clients must trust. These include the valid authorities in known, because a
 // server may still use an older certificate.
-func (k *Keeper) Issue(ctx context.Context, known []byte) ([]byte, error) {
-	m, err := k.material(ctx)
+func (r *Renewer) Issue(ctx context.Context, known []byte) ([]byte, error) {
+	m, err := r.material(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return encodeBundle(withValid(m.trusted(), parseBundle(known), k.now())), nil
+	return encodeBundle(withValid(m.trusted(), parseBundle(known), r.now())), nil
 }
 
 // material reads the Secret. It renews the content when this is due, unless another program writes
 // the Secret.
-func (k *Keeper) material(ctx context.Context) (material, error) {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: k.Secret.Namespace, Name: k.Secret.Name,
-		Labels: k.Labels}}
-	err := k.Client.Get(ctx, k.Secret, secret)
+func (r *Renewer) material(ctx context.Context) (material, error) {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: r.Secret.Namespace, Name: r.Secret.Name,
+		Labels: r.Labels}}
+	err := r.Client.Get(ctx, r.Secret, secret)
 	found := err == nil
-	if err != nil && (k.External || !apierrors.IsNotFound(err)) {
-		return nil, fmt.Errorf("read Secret %s: %w", k.Secret, err)
+	if err != nil && (r.External || !apierrors.IsNotFound(err)) {
+		return nil, fmt.Errorf("read Secret %s: %w", r.Secret, err)
 	}
-	if k.External {
+	if r.External {
 		return secret.Data, nil
 	}
-	next, changed, err := material(secret.Data).renewed(k.now(), k.Lifetimes, k.Names)
+	next, changed, err := material(secret.Data).renewed(r.now(), r.Lifetimes, r.Names)
 	if err != nil || !changed {
 		return next, err
 	}
-	return next, k.write(ctx, secret, found, next)
+	return next, r.write(ctx, secret, found, next)
 }
 
 // write is a compare-and-swap. Only one replica succeeds, and the other replicas read its Secret
 // later.
-func (k *Keeper) write(ctx context.Context, secret *corev1.Secret, found bool, m material) error {
+func (r *Renewer) write(ctx context.Context, secret *corev1.Secret, found bool, m material) error {
 	secret.Data = m
 	var err error
 	if found {
-		err = k.Client.Update(ctx, secret)
+		err = r.Client.Update(ctx, secret)
 	} else {
 		secret.Type = corev1.SecretTypeOpaque // the only type that the admission policy allows
-		err = k.Client.Create(ctx, secret)
+		err = r.Client.Create(ctx, secret)
 	}
 	if err != nil {
-		return fmt.Errorf("write Secret %s: %w", k.Secret, err)
+		return fmt.Errorf("write Secret %s: %w", r.Secret, err)
 	}
-	k.Log.Info("certificate renewed", "secret", k.Secret)
+	r.Log.Info("certificate renewed", "secret", r.Secret)
 	return nil
 }
 
-func (k *Keeper) trustAll(ctx context.Context, m material) error {
+func (r *Renewer) trustAll(ctx context.Context, m material) error {
 	wanted := m.trusted()
-	if k.Configuration == "" || len(wanted) == 0 {
+	if r.Configuration == "" || len(wanted) == 0 {
 		return nil
 	}
-	meta := metav1.ObjectMeta{Name: k.Configuration}
+	meta := metav1.ObjectMeta{Name: r.Configuration}
 	for _, object := range []client.Object{
 		&admissionregistrationv1.MutatingWebhookConfiguration{ObjectMeta: meta},
 		&admissionregistrationv1.ValidatingWebhookConfiguration{ObjectMeta: meta},
 	} {
-		if err := k.trust(ctx, object, wanted); err != nil {
+		if err := r.trust(ctx, object, wanted); err != nil {
 			return err
 		}
 	}
@@ -197,20 +197,20 @@ func (k *Keeper) trustAll(ctx context.Context, m material) error {
 
 // serve replaces the server's certificate. If the server already has one, serve first gives the API
 // servers time to trust the new authority.
-func (k *Keeper) serve(pair *tls.Certificate, text []byte) {
-	served := k.served.Load()
+func (r *Renewer) serve(pair *tls.Certificate, text []byte) {
+	served := r.served.Load()
 	if served != nil && bytes.Equal(served.Certificate[0], pair.Certificate[0]) {
-		k.pending = nil
+		r.pending = nil
 		return
 	}
-	if served != nil && !bytes.Equal(k.pending, text) {
-		k.pending, k.pendingSince = text, k.now()
+	if served != nil && !bytes.Equal(r.pending, text) {
+		r.pending, r.pendingSince = text, r.now()
 	}
-	if served != nil && k.now().Sub(k.pendingSince) < settle {
+	if served != nil && r.now().Sub(r.pendingSince) < settle {
 		return
 	}
-	k.served.Store(pair)
-	k.expiry.Store(pair.Leaf.NotAfter.Unix())
-	k.pending = nil
-	k.Log.Info("webhook certificate in use", "until", pair.Leaf.NotAfter)
+	r.served.Store(pair)
+	r.expiry.Store(pair.Leaf.NotAfter.Unix())
+	r.pending = nil
+	r.Log.Info("webhook certificate in use", "until", pair.Leaf.NotAfter)
 }

@@ -24,7 +24,7 @@ type world struct {
 	*testing.T
 	client   client.Client
 	now      time.Time
-	replicas []*Keeper
+	replicas []*Renewer
 }
 
 func newWorld(t *testing.T, external bool) *world {
@@ -37,7 +37,7 @@ func newWorld(t *testing.T, external bool) *world {
 			Webhooks: []admissionregistrationv1.ValidatingWebhook{{Name: "check.podlease.io"}}},
 	).Build()
 	for range 2 {
-		w.replicas = append(w.replicas, &Keeper{
+		w.replicas = append(w.replicas, &Renewer{
 			Client: w.client, Secret: secretName, External: external, Names: []string{host}, Configuration: "podlease",
 			Lifetimes: DefaultLifetimes, Log: logr.Discard(), Now: func() time.Time { return w.now },
 		})

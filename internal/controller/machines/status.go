@@ -20,9 +20,9 @@ const (
 	restoreTime = time.Minute
 )
 
-// Machine is what the controller knows about the machine of a Pod. The zero value means that nothing
+// Status is what the controller knows about the machine of a Pod. The zero value means that nothing
 // speaks against it.
-type Machine struct {
+type Status struct {
 	// Silent means that the kubelet does not report. The Pod's status is out of date, and no annotation
 	// reaches its sidecar.
 	Silent bool
@@ -41,14 +41,14 @@ func (s Silence) Covers(t time.Time) bool {
 	return !s.Until.IsZero() && !t.Before(s.From.Truncate(time.Second)) && !t.After(s.Until)
 }
 
-// Of returns the machine of a Pod.
-func (c *Controller) Of(pod *corev1.Pod) Machine {
-	return machineOf(pod, c.leases.of(pod.Spec.NodeName), time.Now())
+// Of returns the status of a Pod's machine.
+func (c *Controller) Of(pod *corev1.Pod) Status {
+	return statusOf(pod, c.leases.of(pod.Spec.NodeName), time.Now())
 }
 
-func machineOf(pod *corev1.Pod, last heartbeat, now time.Time) Machine {
+func statusOf(pod *corev1.Pod, last heartbeat, now time.Time) Status {
 	machine, stranded := last.state(now), podview.Stranded(pod)
-	m := Machine{Silent: machine.missing() || stranded, LastSilence: last.silence}
+	m := Status{Silent: machine.missing() || stranded, LastSilence: last.silence}
 	switch {
 	case machine == lost, machine == silent && (pod.DeletionTimestamp != nil || stranded && !marked(pod)):
 		m.GivenUp = last.at // in the past of each caller, whenever it has read its clock
