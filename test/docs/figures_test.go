@@ -7,17 +7,39 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/internal/lease/term"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
-// A time in docs/guarantees.md that follows from the defaults must stand in a phrase that says
-// which time it is. So a wrong time fails, even if it is right in another place.
+// A time that follows from the defaults must stand in a phrase that says which time it is. So a
+// wrong time fails, even if it is right in another place.
 func TestFiguresFollowFromTheDefaults(t *testing.T) {
-	text := strings.Join(strings.Fields(read(t, root+"/docs/guarantees.md")), " ")
-	for _, want := range derivedFigures(defaultLease(t)) {
-		if !strings.Contains(text, want) {
-			t.Errorf("docs/guarantees.md does not say %q", want)
+	lease := defaultLease(t)
+	for page, phrases := range map[string][]string{
+		"docs/guarantees.md": derivedFigures(lease),
+		"docs/timeline.md":   timelineFigures(lease),
+		"docs/redis.md":      {"grants no new lease for " + seconds(lease.Quarantine)},
+	} {
+		text := strings.Join(strings.Fields(read(t, root+"/"+page)), " ")
+		for _, want := range phrases {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s does not say %q", page, want)
+			}
+			text = strings.ReplaceAll(text, want, "…")
 		}
-		text = strings.ReplaceAll(text, want, "…")
+	}
+}
+
+// timelineFigures returns the phrases of the timeline of a fail-over.
+func timelineFigures(l settings.Lease) []string {
+	deadline := l.TTL - timing.Drift(l.TTL)
+	active := deadline - l.StopBudget
+	stop := term.Until(active, l.StopBudget).Schedule()
+	return []string{
+		"one *TTL*, " + seconds(l.TTL) + ", and the active Pod renews it every " + seconds(l.RenewInterval),
+		"0 " + seconds(stop.Signal) + " " + seconds(stop.Kill) + " " + seconds(deadline) + " " + seconds(l.TTL),
+		seconds(l.TTL-l.RenewInterval) + " to " + seconds(l.TTL) + " from the failure",
+		"are reset after " + seconds(stop.Reset-active),
 	}
 }
 
@@ -31,7 +53,6 @@ func derivedFigures(l settings.Lease) []string {
 	return []string{
 		"TTL " + ttl + ", renew interval " + seconds(l.RenewInterval) + ", stop budget " + budget,
 		"node timeout " + seconds(l.NodeTimeout) + ", quarantine " + quarantine,
-		"0 " + seconds(active) + " " + seconds(deadline) + " " + ttl,
 		"grants no new lease for " + quarantine,
 		"blocks it for " + ttl,
 		"a stop budget, " + budget,

@@ -13,7 +13,14 @@ import (
 	"github.com/podlease/podlease/internal/testkit/plot"
 )
 
-var update = flag.Bool("update", false, "copy the figures of docs/performance.md to its plot and to the README")
+var update = flag.Bool("update", false, "copy the measured figures to "+performance+", its plot and the README")
+
+const (
+	performance = "docs/performance.md"
+	// results has the table that test/sidebyside writes.
+	results     = "test/sidebyside/README.md"
+	notMeasured = "not measured yet"
+)
 
 // outcome is what the clients or the worker of one workload have noticed.
 type outcome struct {
@@ -33,45 +40,42 @@ func (o outcome) String() string {
 	return fmt.Sprintf("%g s; %s requests failed", o.median(), o.failed)
 }
 
-// event is a group of the plot. Its first outcome is without podlease.
+// event is a group of the plot. Its first outcome is without podlease. It has no outcomes until it
+// has been measured.
 type event struct {
 	title    string
 	outcomes []outcome
 }
 
-// events returns the measured events that the plot shows.
-func events(t *testing.T) []event {
+// mainEvents returns the rows of test/sidebyside that the manual shows.
+func mainEvents(t *testing.T) (all []event) {
 	t.Helper()
-	all := []event{
-		{"A worker's machine dies", deaths(t)},
-		{"A server's machine dies (without podlease, all three replicas serve)", sideBySide(t, "machine-holder")},
-		{
-			"Rollout of a server with requests of 6 s (without podlease, both replicas serve)",
-			sideBySide(t, "forward-long-rollout"),
-		},
-		{"Eviction of a server's only Pod, whose app starts in 20 s", sideBySide(t, "forward-evict-one")},
-		{
-			"A standby's machine dies (without podlease, one replica serves elsewhere)",
-			sideBySide(t, "machine-standby"),
-		},
-		{"A new version of a server never listens", sideBySide(t, "trial-startup-probe")},
+	for _, row := range []struct{ name, title string }{
+		{"machine-holder", "A server's machine dies (without podlease, all three replicas serve)"},
+		{"machine-standby", "A standby's machine dies (without podlease, one replica serves elsewhere)"},
+		{"stop-rollout", "Rollout of a worker that needs 13 s to stop"},
+		{"forward-long-rollout", "Rollout of a server with requests of 6 s (without podlease, both replicas serve)"},
+		{"forward-number-start", "Deletion of a server that starts in 3 s, with a number as targetPort"},
+		{"forward-evict-one", "Eviction of a server's only Pod, whose app starts in 20 s"},
+		{"trial-startup-probe", "A new version of a server never listens"},
+	} {
+		all = append(all, event{row.title, sideBySide(t, row.name)})
 	}
-	return slices.DeleteFunc(all, func(e event) bool { return len(e.outcomes) == 0 })
+	return all
 }
 
-// measured returns the cells of the table under a heading of docs/performance.md, without its head.
-func measured(t *testing.T, heading string) (rows [][]string) {
+// table returns the rows of the table that begins with head.
+func table(t *testing.T, path, head string) string {
 	t.Helper()
-	_, text, found := strings.Cut(read(t, root+"/docs/performance.md"), "\n## "+heading+"\n")
-	if !found {
-		t.Fatalf("docs/performance.md has no section %q", heading)
+	found := regexp.MustCompile(regexp.QuoteMeta("\n"+head) + `.*\n.*\n((?:\|.*\n)*)`).
+		FindStringSubmatch(read(t, root+"/"+path))
+	if found == nil {
+		t.Fatalf("%s has no table that begins with %q", path, head)
 	}
-	_, text, _ = strings.Cut(strings.Split(text, "\n## ")[0], " --- |\n")
-	for line := range strings.Lines(strings.Split(text, "\n\n")[0]) {
-		rows = append(rows, strings.Split(strings.Trim(line, "| \n"), " | "))
-	}
-	return rows
+	return found[1]
 }
+
+func cellsOf(row string) []string { return strings.Split(strings.Trim(row, "| \n"), " | ") }
 
 // times parses a cell such as "8.2, 9.5 s".
 func times(t *testing.T, cell, separator string) (seconds []float64) {
@@ -79,7 +83,7 @@ func times(t *testing.T, cell, separator string) (seconds []float64) {
 	for text := range strings.SplitSeq(strings.TrimSuffix(cell, " s"), separator) {
 		v, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			t.Fatalf("docs/performance.md: %q: want seconds, such as \"8.2%s9.5 s\"", cell, separator)
+			t.Fatalf("cell %q: want seconds, such as \"8.2%s9.5 s\"", cell, separator)
 		}
 		seconds = append(seconds, v)
 	}
@@ -88,23 +92,43 @@ func times(t *testing.T, cell, separator string) (seconds []float64) {
 
 func deaths(t *testing.T) (all []outcome) {
 	t.Helper()
-	for _, cells := range measured(t, "When a machine dies") {
-		all = append(all, outcome{name: cells[0], seconds: times(t, cells[1], ", ")})
+	for row := range strings.Lines(table(t, performance, "| worker | without work, each run |")) {
+		if cells := cellsOf(row); cells[1] != notMeasured {
+			all = append(all, outcome{name: cells[0], seconds: times(t, cells[1], ", ")})
+		}
 	}
 	return all
 }
 
-func sideBySide(t *testing.T, row string) []outcome {
+// sideBySide returns the result of a row, or nil if it has none yet.
+func sideBySide(t *testing.T, name string) []outcome {
 	t.Helper()
-	for _, cells := range measured(t, "With and without podlease") {
-		if cells[0] == "`"+row+"`" {
+	for row := range strings.Lines(table(t, results, "| row | event |")) {
+		if cells := cellsOf(row); cells[0] == "`"+name+"`" {
 			seconds := times(t, cells[4], " / ")
 			without, with, _ := strings.Cut(strings.TrimPrefix(cells[3], "–"), " / ")
 			return []outcome{{"without podlease", seconds[:1], without}, {"podlease", seconds[1:], with}}
 		}
 	}
-	t.Fatalf("docs/performance.md has no row %s", row)
 	return nil
+}
+
+func TestTheManualShowsTheMainEvents(t *testing.T) {
+	const head = "| event | without work | failed requests |\n| --- | --- | --- |\n"
+	var rows strings.Builder
+	for _, e := range mainEvents(t) {
+		idle, failed := notMeasured, "–"
+		if e.outcomes != nil {
+			without, with := e.outcomes[0], e.outcomes[1]
+			idle = fmt.Sprintf("%.1f / %.1f s", without.median(), with.median())
+			if with.failed != "" {
+				failed = without.failed + " / " + with.failed
+			}
+		}
+		fmt.Fprintf(&rows, "| %s | %s | %s |\n", e.title, idle, failed)
+	}
+	old := table(t, performance, "| event | without work |")
+	expectGenerated(t, performance, strings.Replace(read(t, root+"/"+performance), head+old, head+rows.String(), 1))
 }
 
 func withPodlease(o outcome) bool { return strings.HasPrefix(o.name, "podlease") }
@@ -115,7 +139,7 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 		Quantity: "The longest time without an answer or progress, in seconds",
 		Others:   "without podlease",
 	}
-	for _, e := range events(t) {
+	for _, e := range append([]event{{"A worker's machine dies", deaths(t)}}, mainEvents(t)...) {
 		for _, o := range e.outcomes {
 			m := plot.Mark{Group: e.title, Row: o.name, Ours: withPodlease(o), Value: o.median(), Label: o.String()}
 			if len(o.seconds) > 1 {
@@ -132,15 +156,20 @@ func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
 	for _, o := range deaths(t) {
 		median[o.name] = o.median()
 	}
+	const shortToleration = "one replica with `tolerationSeconds: 10`"
 	readme := read(t, root+"/README.md")
 	for name, before := range map[string]string{
 		"one replica with `Recreate`": "| one replica with `Recreate` | a toleration of 300 s | ",
+		shortToleration:               "| the same with `tolerationSeconds: 10` | a toleration of 10 s | ",
 		"client-go's elector":         "| two replicas with client-go's elector in your code | a lease of 15 s | ",
 		"podlease, `worker`":          "| two replicas with `mode: worker` | a lease of 10 s | ",
 		"podlease, `worker`, TTL 2 s": "| the same with `podlease.io/ttl: 2s` | a lease of 2 s | ",
 	} {
-		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s`)
+		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s( less \(calculated\))?`)
 		value, measured := median[name]
+		if !measured && name == shortToleration { // the README has a calculated figure until then
+			continue
+		}
 		if !measured || !figure.MatchString(readme) {
 			t.Fatalf("want a figure for %q in docs/performance.md, and one after %q in README.md", name, before)
 		}
@@ -157,6 +186,6 @@ func expectGenerated(t *testing.T, path, want string) {
 		}
 	}
 	if read(t, root+"/"+path) != want {
-		t.Errorf("%s does not have the figures of docs/performance.md: run go test ./test/docs -update", path)
+		t.Errorf("%s does not have the measured figures: run go test ./test/docs -update", path)
 	}
 }

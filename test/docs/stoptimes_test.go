@@ -40,11 +40,11 @@ func timeToStop(times timing.Times, server bool) string {
 }
 
 func TestTheTableOfTimesToStopFollowsFromTheCode(t *testing.T) {
-	_, table, _ := strings.Cut(read(t, root+"/docs/lifecycle.md"), "| `worker` and `cron` have | `server` has |\n")
+	_, table, _ := strings.Cut(read(t, root+"/docs/timeline.md"), "| `worker` and `cron` have | `server` has |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	rows := strings.Split(table, "\n")[1:]
 	if len(rows) < 3 {
-		t.Fatalf("docs/lifecycle.md has %d rows of times to stop, want at least 3", len(rows))
+		t.Fatalf("docs/timeline.md has %d rows of times to stop, want at least 3", len(rows))
 	}
 	for _, row := range rows {
 		annotations, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " | ")
@@ -60,7 +60,7 @@ func TestTheTableOfTimesToStopFollowsFromTheCode(t *testing.T) {
 		want := fmt.Sprintf("| %s | %s | %s | %s |",
 			annotations, seconds(times.TTL), timeToStop(times, false), timeToStop(times, true))
 		if row != want {
-			t.Errorf("docs/lifecycle.md has the row\n%s, want\n%s", row, want)
+			t.Errorf("docs/timeline.md has the row\n%s, want\n%s", row, want)
 		}
 	}
 }
@@ -69,16 +69,10 @@ func TestTheTableOfTimesToStopFollowsFromTheCode(t *testing.T) {
 var promise = regexp.MustCompile(`ha(?:s|ve) (?:only |about )*\[?[\d.]+ m?s to stop`)
 
 func TestEachOtherTimeToStopFollowsFromTheCode(t *testing.T) {
-	usual, fast := timing.Given{}.Times(), timing.Defaults(2*time.Second)
-	worker, server := timeToStop(usual, false), timeToStop(usual, true)
+	usual := timing.Given{}.Times()
 	phrases := map[string][]string{
-		"README.md":           {"your app has [" + worker + " to stop"},
-		"docs/lifecycle.md":   {"within the stop budget of " + seconds(usual.StopBudget)},
-		"docs/performance.md": {"a worker has " + timeToStop(fast, false) + " to stop"},
-		"docs/recipes.md": {
-			"the command has only [" + worker + " to stop", "the app has only [" + server + " to stop",
-			"within the stop budget of " + seconds(usual.StopBudget),
-		},
+		"README.md":        {"your app has [" + timeToStop(usual, false) + " to stop"},
+		"docs/timeline.md": {"within the stop budget of " + seconds(usual.StopBudget)},
 	}
 	for _, document := range documents(t) {
 		text := strings.Join(strings.Fields(read(t, document)), " ")

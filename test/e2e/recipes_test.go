@@ -37,6 +37,8 @@ var _ = Describe("The recipe for", Label("recipes"), Ordered, ContinueOnFailure,
 var recipeStories = []story{
 	{"recipe-consumer", "a queue consumer finishes each job, and never runs twice", consumerRecipe},
 	{"recipe-server", "a server loses no connection in hand-overs", serverRecipe},
+	{"recipe-statefulset", "a StatefulSet hands over, and never runs twice", statefulSetRecipe},
+	{"recipe-slow-start", "a server with a startup probe passes its trial", slowStartRecipe},
 	{"recipe-singleton", "a readiness-gated singleton gets all clients of a headless Service", singletonRecipe},
 	{"recipe-operator", "an operator's chart runs one process, and its webhook always answers", operatorRecipe},
 	{"recipe-cron", "a CronJob does the work once if a run starts twice", cronRecipe},
@@ -96,6 +98,26 @@ func serverRecipe(a *app) {
 		a.rollOut()
 	})
 	a.Expect(slices.Compact(slices.Sorted(slices.Values(got.servers)))).To(HaveLen(len(got.servers)), "two Pods served")
+}
+
+func statefulSetRecipe(a *app) {
+	j := a.record()
+	a.applyRecipe("A StatefulSet")
+	a.kubectl("rollout", "status", "statefulset/indexer", "--timeout=2m")
+	first := j.worker()
+	a.run(podleaseTool, "step-down", "indexer")
+	j.worker(first)
+	j.expectTurns()
+}
+
+func slowStartRecipe(a *app) {
+	a.applyRecipe("A server")
+	a.rolledOut()
+	a.visit("/")
+	old := a.podNames()
+	a.shell(a.recipe("An app that starts slowly", "sh"))
+	a.rolledOut()
+	a.server(old...)
 }
 
 func webAppRecipe(a *app) {

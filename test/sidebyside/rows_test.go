@@ -28,7 +28,7 @@ var (
 type row struct {
 	// name selects the row. It is a DNS label of at most 40 characters.
 	name string
-	// event describes the row in the table of docs/performance.md.
+	// event describes the row in the table of README.md.
 	event string
 	// manifest is a file in testdata. Its workload is the object that asks for podlease. The
 	// control gets the same file without the keys that begin with podlease.io/.

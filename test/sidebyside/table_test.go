@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	page        = "../../docs/performance.md"
+	page        = "README.md"
 	tableHeader = "| row | event | finished jobs | failed requests | without work | podlease may cost |\n" +
 		"| --- | --- | --- | --- | --- | --- |\n"
 )
