@@ -8,31 +8,31 @@ import (
 // EventKind says what happened.
 type EventKind uint8
 
-// The events. The events from Drain to Prioritize are orders. Refusal checks whether the candidate
-// can follow an order now.
+// The events. The events from Drain to Prioritize are orders (see "Orders" in
+// docs/architecture.md). Refusal checks whether the candidate can follow an order now.
 const (
-	Tick            EventKind = iota // time passed
-	Drain                            // keep the lease without being active, because the workload will be stopped soon
-	Retire                           // begin no new term, and stay active until the workload has ended
-	Pause                            // do not contend until Resume
-	Resume                           // end a drain, a retirement, a pause, and the rest after a step-down
-	Suspend                          // like Pause, until a Suspend without Event.Reason; Resume does not end it
-	StepDown                         // release the lease, and do not contend for Event.Rest after that
-	Abdicate                         // like StepDown, but after a failure: the workload has only the stop budget
-	StoppedActing                    // the workload has reported that it stopped
-	CommandEnded                     // the workload is a command, and it has exited; Event.Failed
-	Prioritize                       // contend with Event.Priority
-	SetGrace                         // the grace period is Event.Grace
-	HookRan                          // the Pod's own hook announces the deletion, or takes it back; Event.Deleted
-	DeletionRead                     // the API server says that the Pod is being deleted; Event.Grace
-	Start                            // the driver is ready; Event.Orders from before a restart
-	Shutdown                         // release the lease and end
-	Acquired                         // the candidate acquired the lease; Event.Token
-	ContendingEnded                  // the candidate no longer contends, because of StopContending or of Event.Reason
-	LeaseLost                        // the lease is lost; Event.Reason
-	Done                             // the effect Event.Job has ended; Event.Token, Event.Failed
-	Observed                         // the current Event.Workload, Event.Stopped and Event.OtherHolder
-	ActorSeen                        // Event.Acts has changed for Event.Actor
+	Tick              EventKind = iota // time passed
+	Drain                              // keep the lease without being active: the workload will be stopped soon
+	Retire                             // begin no new term, and stay active until the workload has ended
+	Pause                              // do not contend until Resume
+	Resume                             // end a drain, a retirement, a pause, and the rest after a step-down
+	PauseWithReason                    // pause until Event.Reason is empty; Resume does not end this pause
+	StepDown                           // release the lease, and do not contend for Event.Rest after that
+	StepDownOnFailure                  // like StepDown, but the workload has only the stop budget
+	StoppedActing                      // the workload has reported that it stopped
+	CommandEnded                       // the workload is a command, and it has exited; Event.Failed
+	Prioritize                         // contend with Event.Priority
+	SetGrace                           // the grace period is Event.Grace
+	HookRan                            // the Pod's own hook announces the deletion, or takes it back; Event.Deleted
+	DeletionRead                       // the API server says that the Pod is being deleted; Event.Grace
+	Start                              // the driver is ready; Event.Orders from before a restart
+	Shutdown                           // release the lease and end
+	Acquired                           // the candidate acquired the lease; Event.Token
+	ContendingEnded                    // the candidate no longer contends, because of StopContending or of Event.Reason
+	LeaseLost                          // the lease is lost; Event.Reason
+	Done                               // the effect Event.Job has ended; Event.Token, Event.Failed
+	Observed                           // the current Event.Workload, Event.Stopped and Event.OtherHolder
+	ActorSeen                          // Event.Acts has changed for Event.Actor
 )
 
 // Event is one thing that happened. Only the fields that its kind names are set.
@@ -95,7 +95,7 @@ type Effect struct {
 type orders struct {
 	draining, paused, shutdown bool
 	retired                    bool
-	suspended                  string // who has ordered a pause that Resume does not end
+	pauseReason                string // from PauseWithReason; Resume does not end that pause
 	priority                   int
 	rest                       time.Duration // how long the candidate does not contend after the release
 	restUntil                  time.Duration // the candidate does not contend before this time
@@ -200,8 +200,8 @@ func (m *StateMachine) recordOrder(e Event) {
 		m.orders.retired = true
 	case Pause:
 		m.orders.paused = true
-	case Suspend:
-		m.orders.suspended = e.Reason
+	case PauseWithReason:
+		m.orders.pauseReason = e.Reason
 	case Resume:
 		m.orders.draining, m.orders.paused, m.orders.rest, m.orders.restUntil = false, false, 0, 0
 		m.orders.retired, m.deletion = false, deletion{}
@@ -211,7 +211,7 @@ func (m *StateMachine) recordOrder(e Event) {
 		m.orders.appKilledBy = m.appKilledBy()
 	case StepDown:
 		m.stepDown(causeStepDown, e.Rest)
-	case Abdicate:
+	case StepDownOnFailure:
 		m.stepDown(causeWorkload, e.Rest)
 	case StoppedActing:
 		m.term.reportedStopped = true
@@ -245,7 +245,7 @@ func (m *StateMachine) stepDown(why cause, rest time.Duration) {
 func (m *StateMachine) Refusal(e Event) string {
 	o := &m.orders
 	holds := m.inTerm() || m.phase == Stopping
-	stepsDown := e.Kind == StepDown || e.Kind == Abdicate
+	stepsDown := e.Kind == StepDown || e.Kind == StepDownOnFailure
 	switch {
 	case m.settings.Restarts && m.phase == Closed && !o.shutdown && (e.Kind == Pause || e.Kind == Resume):
 		return "cannot store the order: this candidate restarts: try again"
@@ -256,7 +256,7 @@ func (m *StateMachine) Refusal(e Event) string {
 	case stepsDown && !holds:
 		return "cannot step down: this candidate does not hold the lease"
 	case e.Kind == Resume && !o.paused && !m.Ending().Deleted() && o.rest == 0 && m.now >= o.restUntil:
-		return "cannot resume: this candidate is " + cmp.Or(o.suspended, "not paused, draining or stepped down")
+		return "cannot resume: this candidate is " + cmp.Or(o.pauseReason, "not paused, draining or stepped down")
 	case e.Kind == StoppedActing && m.phase == Active && !o.retired:
 		return "cannot report a stopped workload while this candidate is active: drain or step down first"
 	case e.Kind == StoppedActing && !holds:

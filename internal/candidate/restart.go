@@ -8,7 +8,7 @@ import "time"
 
 // Orders are the orders that survive the restart of a candidate.
 type Orders struct {
-	Paused bool          // by Pause; the source of a Suspend repeats it
+	Paused bool          // by Pause; the source of a PauseWithReason repeats it
 	Rest   time.Duration // of a step-down, if that rest has not begun
 }
 

@@ -71,8 +71,8 @@ func (m *StateMachine) obstacle() Status {
 		return Status{StateShuttingDown, "shutting down"}
 	case m.ran != "":
 		return Status{StateRan, m.ran}
-	case o.paused, o.suspended != "": // before draining, because a pause also ends the term of a draining candidate
-		return Status{StatePaused, cmp.Or(o.suspended, "paused")}
+	case o.paused, o.pauseReason != "": // before draining, because a pause also ends the term of a draining candidate
+		return Status{StatePaused, cmp.Or(o.pauseReason, "paused")}
 	case o.draining:
 		return Status{StateDraining, "draining"}
 	case o.retired:

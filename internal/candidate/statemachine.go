@@ -285,7 +285,7 @@ func (m *StateMachine) decideStandby() bool {
 func (m *StateMachine) decideHolding() bool {
 	to, why := Active, causeResume
 	switch {
-	case m.orders.paused, m.orders.suspended != "":
+	case m.orders.paused, m.orders.pauseReason != "":
 		to, why = Stopping, causePause
 	case m.workloadEndsTerm():
 		to, why = Stopping, causeWorkload

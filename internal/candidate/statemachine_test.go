@@ -79,7 +79,6 @@ var jobs = map[string]EffectKind{"publish": Publish, "token": FetchToken, "relea
 // events maps the commands without arguments to their events.
 var events = map[string]Event{
 	"start": {Kind: Start}, "drain": {Kind: Drain}, "pause": {Kind: Pause}, "resume": {Kind: Resume},
-	"suspend": {Kind: Suspend, Reason: "paused by an operator"}, "unsuspend": {Kind: Suspend},
 	"retire": {Kind: Retire}, "hook": {Kind: HookRan, Deleted: true}, "unhook": {Kind: HookRan},
 	"shutdown": {Kind: Shutdown}, "stopped": {Kind: StoppedActing},
 	"command-ended": {Kind: CommandEnded}, "command-failed": {Kind: CommandEnded, Failed: true},
@@ -94,6 +93,9 @@ var events = map[string]Event{
 	"contending-ended":  {Kind: ContendingEnded},
 	"contending-failed": {Kind: ContendingEnded, Reason: "no fencing token is left"},
 	"ran":               {Kind: ContendingEnded, Reason: "run noon has succeeded", Ran: true},
+
+	"add-pause-annotation":    {Kind: PauseWithReason, Reason: "paused by an operator"},
+	"remove-pause-annotation": {Kind: PauseWithReason},
 }
 
 func (s *story) command(d *datadriven.TestData) {
@@ -122,8 +124,8 @@ func (s *story) command(d *datadriven.TestData) {
 		s.tell(Event{Kind: Acquired, Token: s.token})
 	case "step-down":
 		s.tell(Event{Kind: StepDown, Rest: s.duration(d)})
-	case "abdicate":
-		s.tell(Event{Kind: Abdicate, Rest: s.duration(d)})
+	case "step-down-on-failure":
+		s.tell(Event{Kind: StepDownOnFailure, Rest: s.duration(d)})
 	case "grace":
 		s.tell(Event{Kind: SetGrace, Grace: s.duration(d)})
 	case "deleted":

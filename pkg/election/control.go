@@ -41,7 +41,7 @@ func (c *Candidate) StepDown(rest time.Duration) error {
 // Abdicate is StepDown after a failure: the workload has the stop budget, and not
 // Config.GracePeriod. It does not shorten an end that has already begun.
 func (c *Candidate) Abdicate(rest time.Duration) error {
-	return c.order(candidate.Event{Kind: candidate.Abdicate, Rest: rest})
+	return c.order(candidate.Event{Kind: candidate.StepDownOnFailure, Rest: rest})
 }
 
 // Pause ends the current term as StepDown does. The candidate does not contend until Resume.
@@ -54,7 +54,7 @@ func (c *Candidate) Resume() error { return c.order(candidate.Event{Kind: candid
 // The reason becomes Leadership.Reason, as in "paused for maintenance". An empty reason ends this
 // pause, and no other.
 func (c *Candidate) Suspend(reason string) {
-	c.step(candidate.Event{Kind: candidate.Suspend, Reason: reason})
+	c.step(candidate.Event{Kind: candidate.PauseWithReason, Reason: reason})
 }
 
 // Stopped reports that the workload has stopped, so that a hand-over does not wait for the stop
@@ -65,7 +65,7 @@ func (c *Candidate) Stopped() error { return c.order(candidate.Event{Kind: candi
 // CommandEnded reports that the workload, a command, has exited, and whether it failed. The
 // candidate releases the lease at once, or after the stop budget if others of its commands may
 // still run. Then it does not contend for a while. If commands keep failing soon after their start,
-// this pause doubles each time, and the candidate contends with the lowest priority.
+// this rest doubles each time, and the candidate contends with the lowest priority.
 func (c *Candidate) CommandEnded(failed, othersRun bool) error {
 	return c.order(candidate.Event{Kind: candidate.CommandEnded, Failed: failed, OthersRun: othersRun})
 }

@@ -55,8 +55,8 @@ func faults() []fault {
 	late := lasting("messages are late", 5, func(p *pod) *int { return &p.slow })
 	return []fault{
 		stepDown, late,
-		{"abdicate", 3, func(p *pod) {
-			p.orderLate(func(c *sidecar) { _ = c.order(candidate.Event{Kind: candidate.Abdicate, Rest: s}) })
+		{"step down on a failure", 3, func(p *pod) {
+			p.orderLate(func(c *sidecar) { _ = c.order(candidate.Event{Kind: candidate.StepDownOnFailure, Rest: s}) })
 		}},
 		ordering("pause", 2, "/v1/pause"),
 		ordering("drain", 3, "/v1/drain"),

@@ -40,7 +40,7 @@ type request struct {
 	subcommand string
 	address    string
 	timeout    time.Duration
-	pause      time.Duration
+	rest       time.Duration
 	retire     bool
 	hook       bool // see sidecarclient.HookHeader
 }
@@ -54,7 +54,7 @@ func newRequest(subcommand string) (*request, *settings.Flags) {
 		Name: "timeout", Usage: "how long to wait for the sidecar's reply", Allowed: timeoutAllowed,
 	})
 	if subcommand == "step-down" {
-		f.Duration(&r.pause, statusapi.DefaultPause, settings.Flag{
+		f.Duration(&r.rest, statusapi.DefaultRest, settings.Flag{
 			Name: "for", Usage: "how long the sidecar does not contend", Allowed: "a duration from 0s to 24h, such as 30s",
 		})
 	}
@@ -99,8 +99,8 @@ func (r *request) parse(f *settings.Flags, args, env []string) error {
 	if r.timeout <= 0 || r.timeout > 10*time.Minute {
 		return f.Reject("timeout", r.timeout.String(), timeoutAllowed)
 	}
-	if _, err := statusapi.ParsePause(r.pause.String()); err != nil {
-		return f.Reject("for", r.pause.String(), err.Error())
+	if _, err := statusapi.ParseRest(r.rest.String()); err != nil {
+		return f.Reject("for", r.rest.String(), err.Error())
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func writeSubcommandHelp(w io.Writer, subcommand string, f *settings.Flags) {
 func (r *request) send(ctx context.Context) (sidecarclient.Document, error) {
 	path := "/v1/" + r.subcommand
 	if r.subcommand == "step-down" {
-		path += "?" + url.Values{"for": {r.pause.String()}}.Encode()
+		path += "?" + url.Values{"for": {r.rest.String()}}.Encode()
 	}
 	direct := sidecarclient.Direct()
 	defer direct.CloseIdleConnections()

@@ -49,9 +49,9 @@ type succession uint8
 
 const (
 	unmoved     succession = iota // no other candidate has held the lease
-	retreating                    // the same, and a required probe has ended the term
+	failedProbe                   // the same, and a required probe has ended the term
 	handingOver                   // the same, and the candidate has stepped down for a ready standby
-	relieved                      // another candidate has held the lease
+	moved                         // another candidate has held the lease
 )
 
 // readiness gives the role to a candidate whose app is ready, without the API server. It only ranks
@@ -81,7 +81,7 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 		a.tolerate = r.required && r.handOvers > 0
 		a.ask = !f.ready && !f.retired && (!f.blocked || a.tolerate) && now >= r.since+r.wait()
 		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
-	case r.succession == retreating: // the app may pass again as a standby, but another Pod should lead
+	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
 		a.ask, a.yield = true, readyStandby
 	case f.contends:
 		available := f.ready && !f.failing && r.succession != handingOver && now >= r.staleUntil
@@ -118,7 +118,7 @@ func (r *readiness) record(now time.Duration, f facts) {
 		r.beginTerm(f.ready)
 	}
 	if f.otherHolder {
-		r.succession = relieved
+		r.succession = moved
 	}
 	if f.others == offered {
 		r.yieldUntil = now + offerGap
@@ -140,9 +140,9 @@ func (r *readiness) record(now time.Duration, f facts) {
 
 func (r *readiness) beginTerm(ready bool) {
 	switch {
-	case r.succession == relieved && !r.command && !ready:
+	case r.succession == moved && !r.command && !ready:
 		r.handOvers = 0 // the role is not what makes this app unready, so a ready standby can help
-	case r.required && (r.succession == unmoved || r.succession == retreating):
+	case r.required && (r.succession == unmoved || r.succession == failedProbe):
 		r.handOvers = 0
 	}
 	if r.progress, r.succession = started, unmoved; r.command {
@@ -155,7 +155,7 @@ func (r *readiness) endTerm(now time.Duration, blocked bool) {
 	case !blocked && !r.command: // some apps are ready only while they lead
 		r.staleUntil = now + r.lag
 	case blocked && r.succession != handingOver:
-		if r.succession = retreating; r.progress != worked {
+		if r.succession = failedProbe; r.progress != worked {
 			r.handOvers++
 		}
 	}

@@ -17,21 +17,21 @@ import (
 )
 
 const (
-	// DefaultPause is how long a candidate does not contend after a step-down, if the request
+	// DefaultRest is how long a candidate does not contend after a step-down, if the request
 	// names no duration.
-	DefaultPause = 30 * time.Second
-	// MaxPause is the longest duration that a request may name.
-	MaxPause = 24 * time.Hour
+	DefaultRest = 30 * time.Second
+	// MaxRest is the longest duration that a request may name.
+	MaxRest = 24 * time.Hour
 )
 
-const pauseAllowed = "a duration from 0s to 24h, such as 30s"
+const restAllowed = "a duration from 0s to 24h, such as 30s"
 
-// ParsePause parses how long a candidate does not contend after a step-down. The error says
+// ParseRest parses how long a candidate does not contend after a step-down. The error says
 // which values are allowed, and completes a sentence that ends in "want".
-func ParsePause(s string) (time.Duration, error) {
+func ParseRest(s string) (time.Duration, error) {
 	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 || d > MaxPause {
-		return 0, errors.New(pauseAllowed)
+	if err != nil || d < 0 || d > MaxRest {
+		return 0, errors.New(restAllowed)
 	}
 	return d, nil
 }
@@ -123,12 +123,12 @@ func (c *Control) withHook(verbs Verbs, verb func() error, deleted bool) http.Ha
 }
 
 func (c *Control) stepDown(w http.ResponseWriter, r *http.Request, verbs Verbs) {
-	pause, err := parseStepDown(r.URL.RawQuery)
+	rest, err := parseStepDown(r.URL.RawQuery)
 	if err != nil {
 		writeProblem(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	c.answer(w, verbs.StepDown(pause))
+	c.answer(w, verbs.StepDown(rest))
 }
 
 func parseStepDown(raw string) (time.Duration, error) {
@@ -136,7 +136,7 @@ func parseStepDown(raw string) (time.Duration, error) {
 	if err != nil {
 		return 0, fmt.Errorf("query %q is not allowed: want for=30s or none", raw)
 	}
-	pause := DefaultPause
+	rest := DefaultRest
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		switch {
 		case name != "for":
@@ -144,11 +144,11 @@ func parseStepDown(raw string) (time.Duration, error) {
 		case len(values[name]) != 1:
 			return 0, badParameter(name, values[name][1], "it once")
 		}
-		if pause, err = ParsePause(values.Get(name)); err != nil {
+		if rest, err = ParseRest(values.Get(name)); err != nil {
 			return 0, badParameter(name, values.Get(name), err.Error())
 		}
 	}
-	return pause, nil
+	return rest, nil
 }
 
 // answer responds with the result of a verb.

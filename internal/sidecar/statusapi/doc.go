@@ -33,7 +33,7 @@ type Verbs interface { //nolint:interfacebloat // one method for each endpoint
 	Drain() error
 	// Retire keeps a holder active until its workload has ended. No new term begins.
 	Retire() error
-	StepDown(pause time.Duration) error
+	StepDown(rest time.Duration) error
 	Pause() error
 	Resume() error
 	// SetDeleted comes before each Drain, Retire and Resume of the Pod's own hook.
