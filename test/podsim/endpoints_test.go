@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/candidate"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -20,15 +20,15 @@ type endpoints struct {
 
 func (c *sidecar) makeHandlers() {
 	e := endpoints{sidecar: c}
-	c.statusHandler = c.withPod(statusapi.NewHandler(e, nil))
-	c.controlHandler = c.withPod(statusapi.NewControlHandler(e, e, c.commands))
+	c.statusHandler = c.withPod(httpapi.NewHandler(e, nil))
+	c.controlHandler = c.withPod(httpapi.NewControlHandler(e, e, c.commands))
 	if c.permits != nil {
 		c.commands.OnStarting, c.commands.OnStopping, c.commands.OnFailed = c.awaitPorts, c.hold, c.permits.CommandFailed
 	}
 }
 
 func (c *sidecar) withPod(h http.Handler) http.Handler {
-	return statusapi.WithPod(h, statusapi.Pod{
+	return httpapi.WithPod(h, httpapi.Pod{
 		StopBudget: c.times.StopBudget, Forwards: c.permits != nil, Control: controlAddress,
 		Ending: c.stateMachine.Ending,
 	})
@@ -40,7 +40,7 @@ func (c *sidecar) handler(address, name string) http.Handler {
 	case address == controlAddress:
 		return c.controlHandler
 	case name != "":
-		return c.withPod(statusapi.NewHandler(endpoints{c, name}, nil))
+		return c.withPod(httpapi.NewHandler(endpoints{c, name}, nil))
 	}
 	return c.statusHandler
 }

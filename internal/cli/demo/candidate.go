@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -35,7 +35,7 @@ func newCandidate(ctx context.Context, name string) (*candidate, error) {
 	}
 	go func() {
 		defer close(served)
-		_ = statusapi.Serve(serving, listener, c) // ends when closeEndpoint cancels it
+		_ = httpapi.Serve(serving, listener, c) // ends when closeEndpoint cancels it
 	}()
 	return c, nil
 }

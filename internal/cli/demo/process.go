@@ -7,7 +7,7 @@ import (
 
 	"github.com/go-logr/logr"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redislock"
@@ -52,7 +52,7 @@ func newProcess(name string, d *demo) (*process, error) {
 // newHandler answers read-only and control requests on the same address. A sidecar uses two
 // addresses, but everything here listens only on loopback.
 func newHandler(c *election.Candidate) http.Handler {
-	readOnly, control := statusapi.NewHandler(c, nil), statusapi.NewControlHandler(c, c, &workload.Command{})
+	readOnly, control := httpapi.NewHandler(c, nil), httpapi.NewControlHandler(c, c, &workload.Command{})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			control.ServeHTTP(w, r)

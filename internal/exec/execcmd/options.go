@@ -15,7 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/cmdline/settings"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 )
 
 // About describes podlease exec, for its help text.
@@ -170,7 +170,7 @@ func loopback(address string) (host string, port int, err error) {
 	if u.Scheme != "http" || u.User != nil || (u.Path != "" && u.Path != "/") || u.RawQuery != "" {
 		return "", 0, fmt.Errorf("address %q: want only a scheme, a host and a port", address)
 	}
-	if err := statusapi.CheckLoopback(u.Host); err != nil {
+	if err := httpapi.CheckLoopback(u.Host); err != nil {
 		return "", 0, err
 	}
 	n, err := strconv.ParseUint(u.Port(), 10, 16)

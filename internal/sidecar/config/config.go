@@ -16,7 +16,7 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/sidecar/apiserver"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 )
 
 // Values of --publish, --fencing and --on-loss.
@@ -257,7 +257,7 @@ func AddControlListen(f *settings.Flags, address *string) {
 
 // CheckControlListen checks the value of --control-listen.
 func CheckControlListen(f *settings.Flags, address string) error {
-	if !validAddress(address) || statusapi.CheckLoopback(address) != nil {
+	if !validAddress(address) || httpapi.CheckLoopback(address) != nil {
 		return f.Reject(controlListenFlag.Name, address, controlListenFlag.Allowed)
 	}
 	return nil

@@ -20,8 +20,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/forwarding"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/standing"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -32,7 +32,7 @@ type sidecar struct {
 	opt *config.Config
 	log logr.Logger
 
-	metrics    *statusapi.Metrics
+	metrics    *httpapi.Metrics
 	detector   *lossDetector
 	app        *workload.Health  // nil without --app-health
 	command    *workload.Command // the app under podlease exec
@@ -46,13 +46,13 @@ type sidecar struct {
 }
 
 // Run runs the sidecar until ctx ends, and then shuts it down.
-func Run(ctx context.Context, opt *config.Config, build statusapi.Build, stderr *logging.Writer) error {
+func Run(ctx context.Context, opt *config.Config, build httpapi.Build, stderr *logging.Writer) error {
 	log := opt.Logging.Logger(stderr)
 	stderr.ReportTo(log)
 	slog.SetDefault(slog.New(logr.ToSlogHandler(log))) // net/http would write to standard error itself
 	s := &sidecar{
 		opt: opt, log: log, command: workload.NewCommand(opt.Lease.TTL),
-		metrics: statusapi.NewMetrics(build), detector: newLossDetector(opt.Lease.StopBudget),
+		metrics: httpapi.NewMetrics(build), detector: newLossDetector(opt.Lease.StopBudget),
 	}
 	s.command.OnEvent = s.logEvent
 	s.metrics.CountDroppedLines(stderr.Dropped)
@@ -73,7 +73,7 @@ func (s *sidecar) listen(ctx context.Context) (err error) {
 	if s.status, err = lc.Listen(ctx, "tcp", s.opt.Listen); err != nil {
 		return fmt.Errorf("--listen %q: %w: choose another address", s.opt.Listen, err)
 	}
-	if s.control, err = statusapi.ListenLoopback(ctx, s.opt.ControlListen); err != nil {
+	if s.control, err = httpapi.ListenLoopback(ctx, s.opt.ControlListen); err != nil {
 		return fmt.Errorf("--control-listen %q: %w: choose another address", s.opt.ControlListen, err)
 	}
 	return nil
@@ -220,18 +220,18 @@ func (s *sidecar) endLost(ctx context.Context, why error) error {
 func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.WaitGroup {
 	var helpers sync.WaitGroup
 	web := func(ln net.Listener, handler http.Handler) {
-		if err := statusapi.Serve(ctx, ln, handler); err != nil {
+		if err := httpapi.Serve(ctx, ln, handler); err != nil {
 			failed <- err
 		}
 	}
-	readOnly := statusapi.NewHandler(s.candidate, s.metrics)
-	verbs := statusapi.NewControlHandler(s.candidate, s.candidate, s.command)
-	pod := statusapi.Pod{
+	readOnly := httpapi.NewHandler(s.candidate, s.metrics)
+	verbs := httpapi.NewControlHandler(s.candidate, s.candidate, s.command)
+	pod := httpapi.Pod{
 		StopBudget: s.opt.Lease.StopBudget, Forwards: s.forwarder != nil,
 		Control: s.control.Addr().String(), Ending: s.candidate.Ending,
 	}
-	control := statusapi.WithPod(readOnly.NoteQuestions(verbs), pod)
-	status := statusapi.WithPod(readOnly.NoteQuestions(statusapi.WithElector(readOnly, s.candidate, s.name())), pod)
+	control := httpapi.WithPod(readOnly.NoteQuestions(verbs), pod)
+	status := httpapi.WithPod(readOnly.NoteQuestions(httpapi.WithElector(readOnly, s.candidate, s.name())), pod)
 	helpers.Go(func() { web(s.status, status) })
 	helpers.Go(func() { web(s.control, control) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })

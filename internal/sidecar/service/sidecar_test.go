@@ -10,7 +10,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/sidecar/config"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redlocktest"
@@ -37,7 +37,7 @@ func TestASidecarWithAFailedListenerKeepsTheLease(t *testing.T) {
 	}
 	s := &sidecar{
 		opt: &config.Config{}, log: logr.Discard(),
-		metrics: statusapi.NewMetrics(statusapi.Build{}), detector: newLossDetector(time.Second),
+		metrics: httpapi.NewMetrics(httpapi.Build{}), detector: newLossDetector(time.Second),
 		locker: locker("a"), status: listen(), control: listen(),
 	}
 	var err error

@@ -12,7 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/internal/sidecar/config"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 )
 
 // subcommands are the subcommands. Each sends a request to the running sidecar.
@@ -54,7 +54,7 @@ func newRequest(subcommand string) (*request, *settings.Flags) {
 		Name: "timeout", Usage: "how long to wait for the sidecar's reply", Allowed: timeoutAllowed,
 	})
 	if subcommand == "step-down" {
-		f.Duration(&r.rest, statusapi.DefaultRest, settings.Flag{
+		f.Duration(&r.rest, httpapi.DefaultRest, settings.Flag{
 			Name: "for", Usage: "how long the sidecar does not contend", Allowed: "a duration from 0s to 24h, such as 30s",
 		})
 	}
@@ -99,7 +99,7 @@ func (r *request) parse(f *settings.Flags, args, env []string) error {
 	if r.timeout <= 0 || r.timeout > 10*time.Minute {
 		return f.Reject("timeout", r.timeout.String(), timeoutAllowed)
 	}
-	if _, err := statusapi.ParseRest(r.rest.String()); err != nil {
+	if _, err := httpapi.ParseRest(r.rest.String()); err != nil {
 		return f.Reject("for", r.rest.String(), err.Error())
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/cmdline/exit"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -46,7 +46,7 @@ func (c *fakeCandidate) Leadership() election.Leadership {
 // start serves the control endpoints until the test ends.
 func (c *fakeCandidate) start(t *testing.T) (address string) {
 	t.Helper()
-	server := httptest.NewServer(statusapi.NewControlHandler(c, c, &workload.Command{}))
+	server := httptest.NewServer(httpapi.NewControlHandler(c, c, &workload.Command{}))
 	t.Cleanup(server.Close)
 	return strings.TrimPrefix(server.URL, "http://")
 }

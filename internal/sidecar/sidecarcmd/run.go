@@ -16,15 +16,15 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/service"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
 )
 
 const program = config.Program
 
 // Run runs one command line and returns the exit code. version is empty unless this is a release.
 func Run(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
-	info := statusapi.Build{Version: build.Version(version), Revision: build.Commit(), GoVersion: runtime.Version()}
+	info := httpapi.Build{Version: build.Version(version), Revision: build.Commit(), GoVersion: runtime.Version()}
 	log := logging.NewWriter(stderr)
 	defer log.Flush()
 	err := dispatch(ctx, info, args, env, stdout, log)
@@ -54,7 +54,7 @@ func keepErrorReadable(ctx context.Context, stderr io.Writer) {
 }
 
 func dispatch(
-	ctx context.Context, info statusapi.Build, args, env []string, stdout io.Writer, stderr *logging.Writer,
+	ctx context.Context, info httpapi.Build, args, env []string, stdout io.Writer, stderr *logging.Writer,
 ) error {
 	if len(args) > 0 && isSubcommand(args[0]) {
 		return askSidecar(ctx, args[0], args[1:], env, stdout)

@@ -89,12 +89,12 @@ func containerEnds(id string) bool {
 	return false
 }
 
-// Grant implements statusapi.Commands.
+// Grant implements httpapi.Commands.
 func (c *Command) Grant(s permits.Start) bool {
 	return c.ask(func(now time.Duration) bool { return c.commands.Grant(now, s) })
 }
 
-// Replied implements statusapi.Commands.
+// Replied implements httpapi.Commands.
 func (c *Command) Replied(s permits.Start, l election.Leadership) {
 	var term string
 	if l.Active() {
@@ -108,14 +108,14 @@ func (c *Command) Replied(s permits.Start, l election.Leadership) {
 	}
 }
 
-// Failed implements statusapi.Commands.
+// Failed implements httpapi.Commands.
 func (c *Command) Failed() {
 	if c.OnFailed != nil {
 		c.OnFailed()
 	}
 }
 
-// Confirm implements statusapi.Commands.
+// Confirm implements httpapi.Commands.
 func (c *Command) Confirm(s permits.Start) {
 	c.change(func(now time.Duration) { c.commands.Confirm(now, s) })
 }
@@ -142,7 +142,7 @@ func (c *Command) Started(container string, kind probe.Kind) bool {
 	return c.Probes != nil && c.Probes.Started(container, kind)
 }
 
-// Starting implements statusapi.Commands.
+// Starting implements httpapi.Commands.
 func (c *Command) Starting(ctx context.Context, term string) error {
 	if c.OnStarting == nil {
 		return nil

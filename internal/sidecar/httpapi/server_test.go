@@ -1,4 +1,4 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"bufio"
@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -24,7 +24,7 @@ func serving(t *testing.T, c *fakeCandidate) (url string, end func() error) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- statusapi.Serve(ctx, ln, statusapi.NewHandler(c, nil)) }()
+	go func() { ended <- httpapi.Serve(ctx, ln, httpapi.NewHandler(c, nil)) }()
 	end = func() error { cancel(); return <-ended }
 	return "http://" + ln.Addr().String(), end
 }
@@ -77,7 +77,7 @@ func TestErrorOfTheListenerNamesItsAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	ln.Close()
-	err = statusapi.Serve(t.Context(), ln, http.NotFoundHandler())
+	err = httpapi.Serve(t.Context(), ln, http.NotFoundHandler())
 	if err == nil || !strings.Contains(err.Error(), ln.Addr().String()) {
 		t.Errorf("error %v does not name the address", err)
 	}
@@ -120,7 +120,7 @@ func inMemory(t *testing.T, leadership election.Leadership, during func(t *testi
 		p := &pipes{conns: make(chan net.Conn), done: make(chan struct{})}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		go func() { ended <- statusapi.Serve(ctx, p, statusapi.NewHandler(newFakeCandidate(leadership), nil)) }()
+		go func() { ended <- httpapi.Serve(ctx, p, httpapi.NewHandler(newFakeCandidate(leadership), nil)) }()
 		during(t, p)
 		cancel()
 		if err := <-ended; err != nil {

@@ -1,10 +1,10 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"net/http"
 	"testing"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -20,7 +20,7 @@ func TestElectorNamesThisPodOnlyWhileItIsActive(t *testing.T) {
 		"the same name in another cluster": {election.Standby, "west/shop/orders-0", ""},
 	} {
 		source := newFakeCandidate(election.Leadership{Role: tt.role, Holder: tt.holder})
-		got := request(statusapi.WithElector(http.NotFoundHandler(), source, "orders-0"), http.MethodGet, "/elector")
+		got := request(httpapi.WithElector(http.NotFoundHandler(), source, "orders-0"), http.MethodGet, "/elector")
 		if got.Code != http.StatusOK || got.Body.String() != `{"name":"`+tt.want+"\"}\n" {
 			t.Errorf("%s: status %d with %s, want 200 with the name %q", name, got.Code, got.Body, tt.want)
 		}

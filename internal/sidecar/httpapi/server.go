@@ -1,4 +1,4 @@
-package statusapi
+package httpapi
 
 import (
 	"context"

@@ -1,11 +1,11 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"net/http"
 	"testing"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 )
 
 func TestOnlyAnAppsQuestionCountsAsAsked(t *testing.T) {
@@ -25,7 +25,7 @@ func TestOnlyAnAppsQuestionCountsAsAsked(t *testing.T) {
 		{path: "/v1/leadership", header: "X-Forwarded-Uri", value: "/api/v1/namespaces/a/pods/b/proxy/v1/leadership"},
 		{path: "/v1/drain", header: sidecarclient.HookHeader, value: "true"},
 	} {
-		h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
+		h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
 		request(h.NoteQuestions(http.NotFoundHandler()), http.MethodGet, c.path, func(r *http.Request) {
 			r.Header.Set(c.header, c.value)
 		})

@@ -1,4 +1,4 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"errors"
@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -51,7 +51,7 @@ func newMeasured() *measured {
 	}
 }
 
-func scrape(t *testing.T, m *statusapi.Metrics) (text string, families map[string]*dto.MetricFamily) {
+func scrape(t *testing.T, m *httpapi.Metrics) (text string, families map[string]*dto.MetricFamily) {
 	t.Helper()
 	w := request(m, http.MethodGet, "/metrics")
 	if got := w.Header().Get("Content-Type"); got != "text/plain; version=0.0.4; charset=utf-8" {
@@ -68,7 +68,7 @@ func scrape(t *testing.T, m *statusapi.Metrics) (text string, families map[strin
 
 func TestMetricsAsPrometheusReadsThem(t *testing.T) {
 	source := newMeasured()
-	m := statusapi.NewMetrics(statusapi.Build{Version: "v1", Revision: "abc", GoVersion: "go1"})
+	m := httpapi.NewMetrics(httpapi.Build{Version: "v1", Revision: "abc", GoVersion: "go1"})
 	m.Watch(source, label{})
 	m.ObserveAcquire(3 * time.Millisecond)
 	m.ObserveRenew(500 * time.Microsecond)
@@ -168,7 +168,7 @@ func TestAStandbyHasAllMetricsFromTheStart(t *testing.T) {
 	leadership := standbyLeadership("held by shop/b")
 	leadership.FencingToken, leadership.ValidFor = 9, time.Second // must be ignored
 	source := &measured{fakeCandidate: newFakeCandidate(leadership)}
-	m := statusapi.NewMetrics(statusapi.Build{})
+	m := httpapi.NewMetrics(httpapi.Build{})
 	m.Watch(source, nil)
 	_, families := scrape(t, m)
 	got := values(families)
@@ -188,7 +188,7 @@ func TestAStandbyHasAllMetricsFromTheStart(t *testing.T) {
 }
 
 func TestMetricsBeforeWatch(t *testing.T) {
-	_, families := scrape(t, statusapi.NewMetrics(statusapi.Build{}))
+	_, families := scrape(t, httpapi.NewMetrics(httpapi.Build{}))
 	if families["podlease_build_info"] == nil {
 		t.Error("no podlease_build_info")
 	}

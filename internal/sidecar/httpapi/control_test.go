@@ -1,4 +1,4 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -51,52 +51,52 @@ func (v *verbs) CommandEnded(failed, othersRun bool) error {
 
 func (v *verbs) RecordRun(context.Context) error { return v.do("succeeded") }
 
-// Connect implements statusapi.Commands.
+// Connect implements httpapi.Commands.
 func (v *verbs) Connect(string) (func(), bool) {
 	v.connected <- true
 	return func() { v.connected <- false }, !v.full
 }
 
-// Alive implements statusapi.Commands.
+// Alive implements httpapi.Commands.
 func (v *verbs) Alive(string) {}
 
-// Replied implements statusapi.Commands.
+// Replied implements httpapi.Commands.
 func (*verbs) Replied(permits.Start, election.Leadership) {}
 
-// Failed implements statusapi.Commands.
+// Failed implements httpapi.Commands.
 func (*verbs) Failed() {}
 
-// Probed implements statusapi.Commands.
+// Probed implements httpapi.Commands.
 func (v *verbs) Probed(r probe.Result) { v.calls = append(v.calls, fmt.Sprint(r)) }
 
-// Started implements statusapi.Commands.
+// Started implements httpapi.Commands.
 func (v *verbs) Started(container string, kind probe.Kind) bool {
 	return container == "app" && kind == probe.Startup
 }
 
-// Stopping implements statusapi.Commands.
+// Stopping implements httpapi.Commands.
 func (*verbs) Starting(context.Context, string) error { return nil }
 
 func (v *verbs) Stopping(_ context.Context, term string) error { return v.do("stopping " + term) }
 
-// Grant implements statusapi.Commands.
+// Grant implements httpapi.Commands.
 func (v *verbs) Grant(s permits.Start) bool {
 	v.calls = append(v.calls, fmt.Sprint("grant ", s))
 	return !v.full
 }
 
-// Confirm implements statusapi.Commands.
+// Confirm implements httpapi.Commands.
 func (v *verbs) Confirm(s permits.Start) { v.calls = append(v.calls, fmt.Sprint("confirm ", s)) }
 
-// Hold implements statusapi.Commands.
+// Hold implements httpapi.Commands.
 func (v *verbs) Hold(id string) (func(), bool) { return v.Connect(id) }
 
-// OthersRun implements statusapi.Commands.
+// OthersRun implements httpapi.Commands.
 func (v *verbs) OthersRun(id string) bool { return id == "one-of-two" }
 
 func newControl() (http.Handler, *verbs) {
 	v := &verbs{c: newFakeCandidate(activeLeadership()), connected: make(chan bool, 2)}
-	return statusapi.NewControlHandler(v.c, v, v), v
+	return httpapi.NewControlHandler(v.c, v, v), v
 }
 
 // local sets the host that a client in the Pod sends.
@@ -314,13 +314,13 @@ func TestControlAcceptsEveryNameOfLoopback(t *testing.T) {
 
 func TestListenLoopback(t *testing.T) {
 	for _, address := range []string{":0", "0.0.0.0:0", "[::]:0", "10.0.0.1:0", "example.org:0", "127.0.0.1"} {
-		if ln, err := statusapi.ListenLoopback(t.Context(), address); err == nil {
+		if ln, err := httpapi.ListenLoopback(t.Context(), address); err == nil {
 			ln.Close()
 			t.Errorf("ListenLoopback accepted %s, want an error", address)
 		}
 	}
 	for _, address := range []string{"127.0.0.1:0", "localhost:0"} {
-		ln, err := statusapi.ListenLoopback(t.Context(), address)
+		ln, err := httpapi.ListenLoopback(t.Context(), address)
 		if err != nil {
 			t.Errorf("%s: %v, want no error", address, err)
 			continue

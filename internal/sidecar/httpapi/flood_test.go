@@ -1,4 +1,4 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 )
 
 // flood is how many connections the test opens. Each is a file on both sides.
@@ -46,7 +46,7 @@ func TestServerAnswersDuringAFloodOfConnections(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- statusapi.Serve(ctx, ln, statusapi.NewHandler(newFakeCandidate(activeLeadership()), nil))
+		ended <- httpapi.Serve(ctx, ln, httpapi.NewHandler(newFakeCandidate(activeLeadership()), nil))
 	}()
 
 	var idle []net.Conn

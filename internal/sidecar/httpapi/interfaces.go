@@ -1,11 +1,4 @@
-// Package statusapi serves one candidate's HTTP endpoints: read-only endpoints for every client
-// that can reach the Pod, control endpoints on loopback, and metrics.
-//
-// The package caches nothing. It computes each reply from the clock and the deadline after it has
-// read the request. So a process that was frozen, suspended or cut off reports that it is not
-// active, even before it reaches a node again. A reply is true at its asOf, and the candidate stays
-// active for validForMs after that.
-package statusapi
+package httpapi
 
 import (
 	"context"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/podlease/podlease/internal/sidecar/apiserver"
 	"github.com/podlease/podlease/internal/sidecar/config"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/leasetoken"
 	"github.com/podlease/podlease/internal/sidecar/podstatus"
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -87,7 +87,7 @@ func (k *kubernetes) electionPublisher() election.Publisher {
 }
 
 // labelStatus returns the publisher for the metrics, or nil if the role is not published.
-func (k *kubernetes) labelStatus() statusapi.LabelStatus {
+func (k *kubernetes) labelStatus() httpapi.LabelStatus {
 	if k == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package statusapi
+package httpapi
 
 import "github.com/podlease/podlease/internal/forwarder/protocol"
 

@@ -1,4 +1,4 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"net/http"
@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -74,7 +74,7 @@ func TestStatusOfEachPathInEachState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newFakeCandidate(state.leadership)
 			c.health = state.health
-			h := statusapi.NewHandler(c, statusapi.NewMetrics(statusapi.Build{}))
+			h := httpapi.NewHandler(c, httpapi.NewMetrics(httpapi.Build{}))
 			want := map[string]int{
 				"/leader": state.leader, "/active": state.leader, "/standby": state.standby,
 				"/readyz": state.ready, "/livez": state.alive,
@@ -103,7 +103,7 @@ func TestLeadershipDocument(t *testing.T) {
 	draining := standbyIn(election.StateDraining, "draining")
 	draining.ValidFor, draining.FencingToken = time.Second, 7 // must be ignored
 	for want, leadership := range map[string]election.Leadership{active: activeLeadership(), standby: draining} {
-		h := statusapi.NewHandler(newFakeCandidate(leadership), nil)
+		h := httpapi.NewHandler(newFakeCandidate(leadership), nil)
 		for _, path := range []string{"/leader", "/active", "/standby", "/v1/leadership"} {
 			w := request(h, http.MethodGet, path)
 			if w.Body.String() != want {
@@ -121,7 +121,7 @@ func TestLeadershipDocument(t *testing.T) {
 }
 
 func TestHeaders(t *testing.T) {
-	h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), statusapi.NewMetrics(statusapi.Build{}))
+	h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), httpapi.NewMetrics(httpapi.Build{}))
 	for _, path := range []string{"/leader", "/standby", "/readyz", "/livez", "/v1/leadership", "/", "/nothing"} {
 		w := request(h, http.MethodGet, path)
 		if got := w.Header().Get("Cache-Control"); got != "no-store" {
@@ -135,7 +135,7 @@ func TestHeaders(t *testing.T) {
 }
 
 func TestOtherMethodsAreRefused(t *testing.T) {
-	h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), statusapi.NewMetrics(statusapi.Build{}))
+	h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), httpapi.NewMetrics(httpapi.Build{}))
 	for _, path := range []string{
 		"/", "/leader", "/active", "/standby", "/readyz", "/livez", "/v1/leadership", "/metrics",
 	} {
@@ -150,7 +150,7 @@ func TestOtherMethodsAreRefused(t *testing.T) {
 }
 
 func TestUnknownPaths(t *testing.T) {
-	h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
+	h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
 	for _, path := range []string{"/nothing", "/leader/", "//leader", "/v1", "/v1/", "/LEADER", "/metrics"} {
 		w := request(h, http.MethodGet, path)
 		if w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), path) {
@@ -160,7 +160,7 @@ func TestUnknownPaths(t *testing.T) {
 }
 
 func TestReadOnlyAddressNamesTheFlagOfTheControlAddress(t *testing.T) {
-	h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
+	h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
 	for _, path := range []string{"/v1/drain", "/v1/step-down", "/v1/pause", "/v1/resume", "/v1/stopped"} {
 		for _, method := range []string{http.MethodPost, http.MethodGet} {
 			w := request(h, method, path)
@@ -173,11 +173,11 @@ func TestReadOnlyAddressNamesTheFlagOfTheControlAddress(t *testing.T) {
 }
 
 func TestHolder(t *testing.T) {
-	h := statusapi.NewHandler(newFakeCandidate(standbyLeadership("held by shop/b")), nil)
+	h := httpapi.NewHandler(newFakeCandidate(standbyLeadership("held by shop/b")), nil)
 	if got := request(h, http.MethodGet, "/").Body.String(); got != "{\"name\":\"shop/b\"}\n" {
 		t.Errorf("got %s, want the name shop/b", got)
 	}
-	h = statusapi.NewHandler(newFakeCandidate(election.Leadership{}), nil)
+	h = httpapi.NewHandler(newFakeCandidate(election.Leadership{}), nil)
 	if got := request(h, http.MethodGet, "/").Body.String(); got != "{\"name\":\"\"}\n" {
 		t.Errorf("got %s, want an empty name", got)
 	}
@@ -185,7 +185,7 @@ func TestHolder(t *testing.T) {
 
 func TestAnswersAreNotCached(t *testing.T) {
 	c := newFakeCandidate(activeLeadership())
-	h := statusapi.NewHandler(c, nil)
+	h := httpapi.NewHandler(c, nil)
 	if w := request(h, http.MethodGet, "/leader"); w.Code != ok {
 		t.Fatalf("status %d, want 200", w.Code)
 	}
@@ -196,7 +196,7 @@ func TestAnswersAreNotCached(t *testing.T) {
 }
 
 func BenchmarkLeader(b *testing.B) {
-	h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
+	h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
 	b.ReportAllocs()
 	for b.Loop() {
 		request(h, http.MethodGet, "/leader")
@@ -205,7 +205,7 @@ func BenchmarkLeader(b *testing.B) {
 
 func TestReadinessDescribesEachNode(t *testing.T) {
 	c := newFakeCandidate(election.Leadership{Role: election.Active})
-	body := request(statusapi.NewHandler(c, nil), http.MethodGet, "/readyz").Body.String()
+	body := request(httpapi.NewHandler(c, nil), http.MethodGet, "/readyz").Body.String()
 	for _, want := range []string{
 		`{"name":"well","ok":true,"detail":"answered 1s ago"}`,
 		`{"name":"young","ok":true,"detail":"answers, but grants no new lease for 12s: it is in quarantine"}`,
@@ -220,7 +220,7 @@ func TestReadinessDescribesEachNode(t *testing.T) {
 }
 
 func TestEveryAnswerHasTheHeadersOfThePod(t *testing.T) {
-	h := statusapi.WithPod(statusapi.NewHandler(newFakeCandidate(standbyLeadership("draining")), nil), statusapi.Pod{
+	h := httpapi.WithPod(httpapi.NewHandler(newFakeCandidate(standbyLeadership("draining")), nil), httpapi.Pod{
 		StopBudget: 2500 * time.Millisecond, Control: "127.0.0.1:9",
 		Ending: func() election.Ending { return election.Ending{Grace: time.Minute, Deletion: election.DeletionCertain} },
 	})

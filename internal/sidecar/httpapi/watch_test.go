@@ -1,4 +1,4 @@
-package statusapi_test
+package httpapi_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/podlease/podlease/internal/sidecar/statusapi"
+	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -50,7 +50,7 @@ func watching(t *testing.T, c *fakeCandidate, during func(s *stream)) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		h := statusapi.NewHandler(c, nil)
+		h := httpapi.NewHandler(c, nil)
 		h.ServeHTTP(s, httptest.NewRequest(http.MethodGet, "/v1/leadership?watch=true", http.NoBody).WithContext(ctx))
 	}()
 	synctest.Wait()
@@ -158,7 +158,7 @@ func TestWatchEndsWhenTheClientHasLeft(t *testing.T) {
 		c := newFakeCandidate(activeLeadership())
 		ended := make(chan struct{})
 		go func() {
-			statusapi.NewHandler(c, nil).ServeHTTP(
+			httpapi.NewHandler(c, nil).ServeHTTP(
 				gone{httptest.NewRecorder()}, httptest.NewRequest(http.MethodGet, "/v1/leadership?watch=1", http.NoBody),
 			)
 			close(ended)
@@ -173,7 +173,7 @@ type gone struct{ *httptest.ResponseRecorder }
 func (gone) Write([]byte) (int, error) { return 0, http.ErrHandlerTimeout }
 
 func TestWatchOfHeadDoesNotStream(t *testing.T) {
-	h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
+	h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
 	w := request(h, http.MethodHead, "/v1/leadership?watch=true")
 	if w.Code != ok || w.Header().Get("Content-Type") != "text/event-stream" || w.Body.Len() != 0 {
 		t.Errorf("status %d, header %v, body %q, want 200, text/event-stream and no body", w.Code, w.Header(), w.Body)
@@ -226,7 +226,7 @@ func TestWait(t *testing.T) {
 					go tt.during(c)
 				}
 				start := time.Now()
-				w := request(statusapi.NewHandler(c, nil), http.MethodGet, "/v1/leadership?"+tt.query)
+				w := request(httpapi.NewHandler(c, nil), http.MethodGet, "/v1/leadership?"+tt.query)
 				if w.Code != tt.status || time.Since(start) != tt.after {
 					t.Errorf("status %d after %v, want %d after %v", w.Code, time.Since(start), tt.status, tt.after)
 				}
@@ -242,7 +242,7 @@ func TestWaitEndsWithTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
-		h := statusapi.NewHandler(newFakeCandidate(standbyLeadership("paused")), nil)
+		h := httpapi.NewHandler(newFakeCandidate(standbyLeadership("paused")), nil)
 		w := request(h, http.MethodGet, "/v1/leadership?wait=active", func(r *http.Request) { *r = *r.WithContext(ctx) })
 		if w.Code != unavailable {
 			t.Errorf("status %d, want 503", w.Code)
@@ -266,7 +266,7 @@ func TestBadQueries(t *testing.T) {
 		"watch=%zz":                {"watch=%zz", "watch=true"},
 		"wait=active&wait=standby": {"wait", `"standby"`, "once"},
 	}
-	h := statusapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
+	h := httpapi.NewHandler(newFakeCandidate(activeLeadership()), nil)
 	for query, want := range tests {
 		w := request(h, http.MethodGet, "/v1/leadership", func(r *http.Request) { r.URL.RawQuery = query })
 		message := decode[struct{ Error string }](t, w.Body.Bytes()).Error
@@ -283,7 +283,7 @@ func TestBadQueries(t *testing.T) {
 
 func TestWatchersAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := statusapi.NewHandler(newFakeCandidate(standbyLeadership("paused")), nil)
+		h := httpapi.NewHandler(newFakeCandidate(standbyLeadership("paused")), nil)
 		const waiting = 1000
 		var all sync.WaitGroup
 		for range waiting {
