@@ -1,6 +1,10 @@
 package candidate
 
-import "time"
+import (
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
+)
 
 // Actor is something that acts under the lease, and whose end the candidate can see.
 type Actor uint8
@@ -33,7 +37,7 @@ func (m *StateMachine) waits() [4]wait {
 
 func (m *StateMachine) untilItEnds(a Actor) time.Duration {
 	if m.acts[a] {
-		return never
+		return timing.Never
 	}
 	return 0
 }
@@ -57,7 +61,7 @@ func (m *StateMachine) appGoneBy() time.Duration {
 	case m.term.reportedStopped:
 		return 0
 	case !m.orders.shutdown && m.awaitsContainers():
-		return never
+		return timing.Never
 	case !m.orders.shutdown:
 		return m.budgetEnd()
 	case m.settings.NativeSidecar && answers: // after a failed liveness probe, only the sidecar restarts
@@ -65,7 +69,7 @@ func (m *StateMachine) appGoneBy() time.Duration {
 	case m.settings.NativeSidecar:
 		return m.orders.appKilledBy
 	case answers:
-		return never
+		return timing.Never
 	}
 	return m.budgetEnd()
 }
@@ -87,5 +91,5 @@ func (m *StateMachine) decideStopping() bool {
 		return m.become(Releasing, causeStopped)
 	}
 	timedOut := m.orders.shutdown && m.now >= max(m.orders.shutdownBy, m.budgetEnd())
-	return goneBy == never && timedOut && m.become(Closed, causeRunning)
+	return goneBy == timing.Never && timedOut && m.become(Closed, causeRunning)
 }

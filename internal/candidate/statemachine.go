@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // StateMachine makes all decisions of one candidate. It is a plain value: it has no goroutine,
@@ -177,11 +179,9 @@ const (
 	tokenRest  = 2 * time.Second
 )
 
-const never = time.Duration(1<<63 - 1)
-
 // New returns a state machine. It does nothing before the event Start.
 func New(settings Settings) *StateMachine {
-	return &StateMachine{settings: settings, job: job{until: never}}
+	return &StateMachine{settings: settings, job: job{until: timing.Never}}
 }
 
 // Phase returns what the candidate is doing.
@@ -229,7 +229,7 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 // Wake returns when the driver must call Step if no event comes before. The time is later than the
 // last step, or never.
 func (m *StateMachine) Wake() time.Duration {
-	at := never
+	at := timing.Never
 	for _, t := range [...]time.Duration{
 		m.job.until, m.retryAt, m.orders.restUntil, m.activeAt + minRun,
 		m.budgetEnd(), m.term.finishBy, m.orders.shutdownBy, m.orders.appKilledBy,
@@ -266,7 +266,7 @@ func (m *StateMachine) decide() bool {
 // decideStandby starts to contend if there is no obstacle, and stops if there is one.
 func (m *StateMachine) decideStandby() bool {
 	// The rest after a release begins now.
-	m.orders.rest, m.orders.restUntil = 0, max(m.orders.restUntil, m.now+min(m.orders.rest, never-m.now))
+	m.orders.rest, m.orders.restUntil = 0, max(m.orders.restUntil, m.now+min(m.orders.rest, timing.Never-m.now))
 	mayContend := m.obstacle() == Status{} && m.now >= m.retryAt
 	switch {
 	case mayContend && m.contention == notContending:

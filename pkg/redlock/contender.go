@@ -6,6 +6,8 @@ import (
 	"errors"
 	"maps"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // Contender competes for one lock, and can hold any number of leases one after the other. It is
@@ -68,7 +70,7 @@ const (
 // NewContender returns a contender for a lock.
 func (l *Locker) NewContender(lock string) *Contender {
 	return &Contender{
-		locker: l, stateMachine: newLockStateMachine(&l.servers, lock, l.keys(lock)), wakesAt: never,
+		locker: l, stateMachine: newLockStateMachine(&l.servers, lock, l.keys(lock)), wakesAt: timing.Never,
 	}
 }
 

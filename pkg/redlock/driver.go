@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // ErrClosed is wrapped by the error of a call that Locker.Close has ended.
@@ -220,7 +222,7 @@ func (l *Locker) finish() {
 // wantsTimer reports whether the timer is missing, too late, or no longer needed.
 func (c *Contender) wantsTimer() bool {
 	at := c.stateMachine.wake
-	return at < c.wakesAt || at == never && c.wakesAt != never
+	return at < c.wakesAt || at == timing.Never && c.wakesAt != timing.Never
 }
 
 // setTimer sets the timer for the state machine's next step. It needs the mutex.
@@ -231,7 +233,7 @@ func (c *Contender) setTimer() {
 	c.wakesAt = c.stateMachine.wake
 	wait := c.wakesAt - c.locker.opt.Clock()
 	switch {
-	case c.wakesAt == never:
+	case c.wakesAt == timing.Never:
 		c.timer.Stop()
 	case c.timer == nil:
 		c.timer = time.AfterFunc(wait, c.onTimer)
@@ -242,7 +244,7 @@ func (c *Contender) setTimer() {
 
 func (c *Contender) onTimer() {
 	c.locker.mu.Lock()
-	c.wakesAt = never
+	c.wakesAt = timing.Never
 	c.locker.mu.Unlock()
 	c.step(event{kind: eventTick})
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // judge checks each step against the rules, and keeps the first violation.
@@ -41,7 +43,7 @@ func (j *judge) check(w *world, c *testCandidate, changes []transition) {
 	if wake := m.wake; wake <= c.stepped {
 		j.fail(w, "%s sets its timer to %v, but its clock already shows %v", c.name, wake, c.stepped)
 	}
-	if m.state == stateProbing && m.wake == never {
+	if m.state == stateProbing && m.wake == timing.Never {
 		j.fail(w, "%s waits for answers to its probes without a timer", c.name)
 	}
 	for _, t := range changes {

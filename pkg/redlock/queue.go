@@ -3,6 +3,8 @@ package redlock
 import (
 	"container/list"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // streakLimit is how long the callers of one Locker may pass a lock among themselves before
@@ -52,7 +54,7 @@ func (l *Locker) enqueue(c *Contender, left <-chan struct{}) {
 	defer l.mu.Unlock()
 	q := l.queues[c.stateMachine.lock]
 	if q == nil {
-		q = &queue{locker: l, lock: c.stateMachine.lock, streak: never}
+		q = &queue{locker: l, lock: c.stateMachine.lock, streak: timing.Never}
 		l.queues[q.lock] = q
 	}
 	c.turn = turn{queue: q, left: left, place: q.waiting.PushBack(c), loops: l.released.precedes(q.lock, l.opt.Clock())}
@@ -133,7 +135,7 @@ func (q *queue) inStreak(now time.Duration) bool {
 func (q *queue) follow(now time.Duration) {
 	switch m, announced := q.current.stateMachine, q.current.turn.announced; {
 	case m.state == stateWatching:
-		q.streak = never
+		q.streak = timing.Never
 	case m.state == stateHolding:
 		q.streak = min(q.streak, now)
 		q.obstacle = View{Obstacle: HeldByOther, Reason: "held by another caller of this Locker"}
@@ -157,7 +159,7 @@ func (q *queue) afterRelease(now time.Duration) {
 	case q.standbys:
 		q.pause()
 	default:
-		q.streak = never
+		q.streak = timing.Never
 		q.resume()
 	}
 }
@@ -167,7 +169,7 @@ func (q *queue) afterRelease(now time.Duration) {
 // so on up to the node timeout.
 func (q *queue) pause() {
 	l := q.locker
-	q.current, q.paused, q.streak = nil, true, never
+	q.current, q.paused, q.streak = nil, true, timing.Never
 	q.pauses++
 	wait := (2*l.servers.roundTrip() + time.Millisecond) * time.Duration(q.pauses&-q.pauses)
 	if wait >= l.opt.NodeTimeout {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // noticeReleased is the notice that nodes publish when a holder releases its lease.
@@ -50,7 +52,7 @@ func (m *lockStateMachine) releaseToken(now time.Duration, notice string) {
 			continue
 		}
 		r := pendingRelease{
-			token: m.token, notice: notice, take: p.take, retryAt: never,
+			token: m.token, notice: notice, take: p.take, retryAt: timing.Never,
 			expires: now + m.servers.opt.TTL + m.servers.opt.NodeTimeout,
 		}
 		if notice != "" || !r.take.pending {
@@ -70,7 +72,7 @@ func (m *lockStateMachine) forgetToken() {
 }
 
 func (m *lockStateMachine) sendRelease(now time.Duration, i int, r *pendingRelease) {
-	r.retryAt = never
+	r.retryAt = timing.Never
 	m.send(now, i, m.servers.opt.NodeTimeout, Request{Op: OpRelease, Token: r.token, Notice: r.notice})
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // lockStateMachine competes for one lock, renews its lease and releases it. It makes all decisions
@@ -203,7 +205,8 @@ type output struct {
 
 func newLockStateMachine(s *servers, lock string, keys Keys) *lockStateMachine {
 	return &lockStateMachine{
-		servers: s, lock: lock, keys: keys, wake: never, peers: make([]peer, len(s.names)), tally: map[Result]uint64{},
+		servers: s, lock: lock, keys: keys, wake: timing.Never,
+		peers: make([]peer, len(s.names)), tally: map[Result]uint64{},
 		out: output{sends: make([]send, 0, len(s.names))},
 	}
 }
@@ -226,7 +229,7 @@ func (m *lockStateMachine) step(now time.Duration, e event) output {
 	}
 	m.renewal.keeping = m.renewal.keeping && !m.closing
 	for again := true; again; {
-		m.wake = never
+		m.wake = timing.Never
 		again = m.decide(now)
 	}
 	if m.closing {
@@ -326,9 +329,6 @@ func (m *lockStateMachine) randomWait(limit time.Duration) time.Duration {
 	n := binary.LittleEndian.Uint64(m.random[secretBytes:])
 	return 1 + time.Duration(n%uint64(max(limit, 1))) //nolint:gosec // less than limit
 }
-
-// never is later than every other time.
-const never = time.Duration(1<<63 - 1)
 
 // rank sets the delay that follows from a priority and its limit.
 func (m *lockStateMachine) rank(priority, limit int) {

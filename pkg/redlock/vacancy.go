@@ -1,6 +1,10 @@
 package redlock
 
-import "time"
+import (
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
+)
 
 // vacancy is the time in which a standby that contends late leaves an available lock to the others.
 // No notice says that one of them has acquired the lease, so the standby probes the nodes. It then
@@ -36,7 +40,7 @@ func (m *lockStateMachine) hasSuccessor() bool {
 func (m *lockStateMachine) probeVacancyAt(p *peer) time.Duration {
 	opt, v := &m.servers.opt, m.standby.vacancy
 	if !v.open || p.probing || p.err != nil {
-		return never
+		return timing.Never
 	}
 	return max(p.heardAt, v.since) + opt.TTL/50
 }

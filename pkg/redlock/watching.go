@@ -3,6 +3,8 @@ package redlock
 import (
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // standby has what a standby needs to decide when it contends again (rule 15).
@@ -98,8 +100,8 @@ func (m *lockStateMachine) availableAt() time.Duration {
 func (m *lockStateMachine) contendAt() time.Duration {
 	s := &m.standby
 	at := m.availableAt()
-	if at == never {
-		return never
+	if at == timing.Never {
+		return timing.Never
 	}
 	if s.vacancy.open {
 		at = min(at, s.vacancy.since)
@@ -135,7 +137,7 @@ func (m *lockStateMachine) freeAt() time.Duration {
 			times = append(times, p.freeAt)
 		}
 	}
-	return nth(q, times, never)
+	return nth(q, times, timing.Never)
 }
 
 // probeNodeAt returns when the state machine must probe a node. It probes once per TTL. It probes
@@ -151,7 +153,7 @@ func (m *lockStateMachine) probeNodeAt(p *peer) time.Duration {
 	ended := soon + attemptTimeouts*opt.NodeTimeout
 	switch {
 	case p.probing:
-		return never
+		return timing.Never
 	case p.err != nil, p.conflict != "":
 		return p.heardAt + m.retryInterval(p)
 	case !p.seen:
@@ -183,7 +185,7 @@ func (m *lockStateMachine) retryInterval(p *peer) time.Duration {
 func (m *lockStateMachine) refreshAt(p *peer) time.Duration {
 	timeout := m.servers.opt.NodeTimeout
 	if m.lateBy() == 0 || p.probing || p.owner == "" || p.heardAt >= p.expires-2*timeout {
-		return never
+		return timing.Never
 	}
 	return p.expires - timeout
 }

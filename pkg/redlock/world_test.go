@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // world runs lock state machines against nodes in memory, in virtual time and on one goroutine, so
@@ -257,7 +259,7 @@ func (c *testCandidate) setTimer() {
 	}
 	c.wakes++
 	c.wakesAt = wake
-	if wake == never {
+	if wake == timing.Never {
 		return
 	}
 	number, life := c.wakes, c.life

@@ -6,6 +6,7 @@ import (
 
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 	"github.com/podlease/podlease/internal/forwarder/routing"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // forwarder drives a routing.StateMachine as the relay does. A client always keeps it busy.
@@ -125,7 +126,7 @@ func (f *forwarder) setKillTimer(at time.Duration) {
 	}
 	if f.killAt = at; at <= f.now {
 		f.end()
-	} else if at != routing.Never {
+	} else if at != timing.Never {
 		f.after(at-f.now, func() {
 			if f.killAt == at {
 				f.end()

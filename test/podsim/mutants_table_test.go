@@ -41,7 +41,7 @@ func mutants() []mutant {
 			edit("internal/candidate/events.go", ` || m.acts[Work]`, ``)},
 		{"the rest after a step-down never ends", outage, in(worker, hiccups),
 			edit("internal/candidate/statemachine.go",
-				`min(m.orders.rest, never-m.now)`, `min(m.orders.rest*100000, never-m.now)`)},
+				`min(m.orders.rest, timing.Never-m.now)`, `min(m.orders.rest*100000, timing.Never-m.now)`)},
 		{"a hand-written drain hook announces no deletion", "the image's stop signal", in(worker, deletions),
 			edit("internal/candidate/ending.go", `e.Deletion = DeletionLikely`, `e.Deletion = DeletionPossible`)},
 

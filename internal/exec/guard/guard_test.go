@@ -19,6 +19,7 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -108,7 +109,7 @@ func (s *fixture) Set(at time.Duration) {
 		s.alarm.Stop()
 	}
 	s.alarmAt = at
-	if at != guard.Never {
+	if at != timing.Never {
 		s.alarm = time.AfterFunc(at-now, s.ring)
 	}
 }

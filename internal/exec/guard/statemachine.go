@@ -11,6 +11,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/cmdline/exit"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 const (
@@ -19,8 +20,6 @@ const (
 	// recordTimeout bounds the wait until a quorum has confirmed that the run has succeeded. It is
 	// longer than two renew intervals of the default settings, because each renewal tries again.
 	recordTimeout = 10 * time.Second
-	// Never is the result of StateMachine.Wake if only an event can change anything.
-	Never = time.Duration(1<<63 - 1)
 )
 
 // Settings configure a StateMachine.
@@ -108,7 +107,7 @@ func (m *StateMachine) Wake() time.Duration {
 	case running:
 		return m.nextCheck()
 	default:
-		return Never
+		return timing.Never
 	}
 }
 

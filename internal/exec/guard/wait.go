@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/cmdline/exit"
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -120,9 +121,9 @@ func (w *leaseWait) reason() string {
 func (m *StateMachine) giveUpAt() time.Duration {
 	switch {
 	case m.Wait < 0:
-		return Never
+		return timing.Never
 	case m.Wait > 0:
-		return m.wait.began + min(m.Wait, Never-m.wait.began)
+		return m.wait.began + min(m.Wait, timing.Never-m.wait.began)
 	case m.wait.unavailable():
 		return m.wait.began
 	}

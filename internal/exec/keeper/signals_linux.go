@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
-	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // Signals says how the command gets its signals.
@@ -134,7 +134,7 @@ func (k *keeper) followOrphans() time.Duration {
 		return group < 0 || orphaned[group]
 	})
 	if len(k.withoutTERM) == 0 {
-		return guard.Never
+		return timing.Never
 	}
 	return boottime.Now() + stopping.KillInterval
 }

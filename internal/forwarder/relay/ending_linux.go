@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/podlease/podlease/internal/forwarder/routing"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // This file ends connections that their two sides have not ended: at the end of a term, and when
@@ -88,7 +89,7 @@ func (r *Relay) abort(c *connection) {
 	r.close(c)
 }
 
-func (r *Relay) stopped() bool { return r.stoppedAt != routing.Never }
+func (r *Relay) stopped() bool { return r.stoppedAt != timing.Never }
 
 func (r *Relay) stopListening() {
 	r.stoppedAt = r.now

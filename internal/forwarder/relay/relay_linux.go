@@ -14,6 +14,7 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 	"github.com/podlease/podlease/internal/forwarder/routing"
 	"github.com/podlease/podlease/internal/forwarder/spec"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 const (
@@ -54,7 +55,7 @@ type Relay struct {
 
 	now, lastClient time.Duration
 	tickAt, warnAt  time.Duration
-	stoppedAt       time.Duration // when the relay stopped listening, or Never
+	stoppedAt       time.Duration // when the relay stopped listening, or timing.Never
 }
 
 // New returns a relay. Its sockets from Listen have the descriptors from firstListener on: for each
@@ -63,7 +64,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 	r := &Relay{
 		Reports: protocol.NewMailbox[protocol.Report](), orders: protocol.NewMailbox[protocol.Order](),
 		cfg: cfg, log: log, buffers: newBuffers(), stateMachine: routing.New(cfg.PodIP, cfg.MaxWait),
-		stoppedAt: routing.Never, served: make(chan string, spec.MaxPorts),
+		stoppedAt: timing.Never, served: make(chan string, spec.MaxPorts),
 	}
 	var err error
 	if r.poller, err = newPoller(); err != nil {

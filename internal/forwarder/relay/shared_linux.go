@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/podlease/podlease/internal/forwarder/routing"
 	"github.com/podlease/podlease/internal/forwarder/spec"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // This file listens at the app's own ports while no command needs them (rule 27 of
@@ -94,7 +94,7 @@ func (r *Relay) resetClients(s *sharedPort) {
 
 // nextShare returns when sharePorts has work.
 func (r *Relay) nextShare() time.Duration {
-	next := routing.Never
+	next := timing.Never
 	for _, s := range r.shared {
 		if r.shares(s) && s.marker == nil {
 			next = min(next, s.retryAt)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/forwarder/protocol"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 const s = time.Second
@@ -18,7 +19,7 @@ var (
 	peer     = Route{Peer, holder.IP, "next"}
 	starting = Route{StartingApp, podIP, "term"}
 	stopping = Route{StoppingApp, podIP, "term"}
-	closed   = Decision{KillAt: Never, Until: Never}
+	closed   = Decision{KillAt: timing.Never, Until: timing.Never}
 )
 
 func permit(deadline time.Duration) *protocol.Order {
@@ -54,7 +55,7 @@ func TestDecisions(t *testing.T) {
 		"a step-down leaves half the budget, however often the sidecar repeats it": {
 			{2 * s, &protocol.Order{}, Decision{Route{}, "term", 0, 19 * s, 4 * s}},
 			{3 * s, &protocol.Order{Holder: holder}, Decision{peer, "term", 0, 19 * s, 4 * s}},
-			{4 * s, nil, Decision{peer, "", 0, Never, Never}},
+			{4 * s, nil, Decision{peer, "", 0, timing.Never, timing.Never}},
 		},
 		"a resume after a drain keeps the connections, and forgets the waiting ones": {
 			{2 * s, finish(20 * s), Decision{stopping, "term", 0, 19 * s, 4 * s}},
@@ -71,12 +72,12 @@ func TestDecisions(t *testing.T) {
 		"a command that exits keeps even idle connections, until a new one has waited for 10 s": {
 			{2 * s, staged(protocol.Exiting, 20*s, 0), Decision{stopping, "term", 0, 19 * s, 16 * s}},
 			{3 * s, waits, Decision{stopping, "term", 0, 19 * s, 13 * s}},
-			{13 * s, nil, Decision{stopping, "", 0, Never, 16 * s}},
+			{13 * s, nil, Decision{stopping, "", 0, timing.Never, 16 * s}},
 		},
 		"requests finish within the grace period": {
 			{2 * s, finish(20 * s), Decision{stopping, "term", 0, 19 * s, 4 * s}},
 			{4 * s, finish(40 * s), Decision{stopping, "term", 2 * s, 39 * s, 32 * s}},
-			{32 * s, nil, Decision{stopping, "", 0, Never, 36 * s}},
+			{32 * s, nil, Decision{stopping, "", 0, timing.Never, 36 * s}},
 		},
 		"requests finish only within the permit": {
 			{2 * s, finish(20 * s), Decision{stopping, "term", 0, 19 * s, 4 * s}},
@@ -87,7 +88,7 @@ func TestDecisions(t *testing.T) {
 			{2 * s, finish(20 * s), Decision{stopping, "term", 0, 19 * s, 4 * s}},
 			{5 * s, waits, Decision{stopping, "term", 2 * s, 19 * s, 15 * s}},
 			{9 * s, waits, Decision{stopping, "term", 2 * s, 19 * s, 15 * s}},
-			{15 * s, finish(30 * s), Decision{stopping, "", 0, Never, 26 * s}},
+			{15 * s, finish(30 * s), Decision{stopping, "", 0, timing.Never, 26 * s}},
 		},
 		"after a loss, requests have half the budget": {
 			{2 * s, finish(20 * s), Decision{stopping, "term", 0, 19 * s, 4 * s}},
@@ -101,7 +102,7 @@ func TestDecisions(t *testing.T) {
 		"a command closes its idle connections, until a new one has waited for 10 s": {
 			{2 * s, closes, Decision{stopping, "term", 0, 19 * s, 4 * s}},
 			{5 * s, waits, Decision{stopping, "term", 0, 19 * s, 15 * s}},
-			{15 * s, nil, Decision{stopping, "", 0, Never, 16 * s}},
+			{15 * s, nil, Decision{stopping, "", 0, timing.Never, 16 * s}},
 		},
 		"new connections wait for the initial delay": {
 			{2 * s, warm(21 * s), Decision{starting, "term", 0, 89 * s, 21 * s}},

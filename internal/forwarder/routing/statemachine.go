@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 	"github.com/podlease/podlease/internal/lease/term"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // Target is the kind of a route.
@@ -38,9 +39,6 @@ type Route struct {
 	IP     netip.Addr
 	Term   string
 }
-
-// Never is later than all times.
-const Never = time.Duration(1<<63 - 1)
 
 // Decision is what the forwarder must do now.
 type Decision struct {
@@ -83,7 +81,7 @@ type StateMachine struct {
 // New returns the state machine of the Pod with this address. A new connection waits at most for
 // maxWait.
 func New(podIP netip.Addr, maxWait time.Duration) *StateMachine {
-	return &StateMachine{podIP: podIP, maxWait: maxWait, overdueAt: Never, served: map[string]bool{}}
+	return &StateMachine{podIP: podIP, maxWait: maxWait, overdueAt: timing.Never, served: map[string]bool{}}
 }
 
 // Apply records an order.
@@ -98,7 +96,7 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 		return
 	}
 	if p.Term != m.permit.Term {
-		m.began, m.overdueAt, m.hurried = now, Never, false
+		m.began, m.overdueAt, m.hurried = now, timing.Never, false
 		clear(m.served)
 	}
 	if p.Stage == protocol.Finishing {
@@ -107,7 +105,7 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 		m.activeUntil = p.Deadline - p.Budget
 	}
 	if m.permit = p; !m.ends() {
-		m.overdueAt = Never
+		m.overdueAt = timing.Never
 	}
 }
 
@@ -136,7 +134,7 @@ func (m *StateMachine) warms() bool {
 
 // Decide returns the decision at this time.
 func (m *StateMachine) Decide(now time.Duration) Decision {
-	d := Decision{KillAt: Never, Until: Never}
+	d := Decision{KillAt: timing.Never, Until: timing.Never}
 	before := func(t time.Duration) bool {
 		if now < t {
 			d.Until = min(d.Until, t)

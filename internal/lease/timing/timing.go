@@ -20,6 +20,9 @@ const (
 	MinNodeTimeout = time.Millisecond
 )
 
+// Never is later than all other times. A state machine that waits only for events wakes at Never.
+const Never = time.Duration(1<<63 - 1)
+
 // UnsafeVariable is the environment variable that allows a negative stop budget if it is 1. Tests
 // use it to show what happens without a stop budget.
 const UnsafeVariable = "PODLEASE_UNSAFE_TESTING"
