@@ -19,9 +19,9 @@ const (
 
 // wait is how long one part of the workload delays the release.
 type wait struct {
-	goneBy time.Duration // from this time on, it counts as stopped
-	// bounded says that it stops by itself. Otherwise a candidate that shuts down gives up on it
-	// after the drain timeout.
+	goneBy time.Duration // from this time on, the part counts as stopped
+	// bounded says that this part stops by itself. For any other part, a candidate that shuts down
+	// waits only until the drain timeout.
 	bounded bool
 }
 
@@ -29,7 +29,7 @@ type wait struct {
 func (m *StateMachine) waits() [4]wait {
 	return [...]wait{
 		{m.untilItEnds(Work), true},
-		{m.untilItEnds(Forwarder), true}, // with its permit at the latest (rule 22)
+		{m.untilItEnds(Forwarder), true}, // it stops when its permit ends, at the latest (rule 22)
 		{goneBy: m.commandGoneBy()},
 		{goneBy: m.appGoneBy()},
 	}
@@ -44,8 +44,9 @@ func (m *StateMachine) untilItEnds(a Actor) time.Duration {
 
 func (m *StateMachine) budgetEnd() time.Duration { return m.term.budgetFrom + m.settings.StopBudget }
 
-// commandGoneBy also waits after a loss: the keys may still keep others from the lease, and the
-// keeper of a frozen podlease exec knows only its permit.
+// commandGoneBy returns when the command counts as stopped. The candidate waits for the command
+// even after a loss: its keys may still keep other candidates from the lease, and the keeper of a
+// frozen podlease exec knows only its permit.
 func (m *StateMachine) commandGoneBy() time.Duration {
 	if m.term.reportedStopped {
 		return 0
@@ -56,7 +57,7 @@ func (m *StateMachine) commandGoneBy() time.Duration {
 // appGoneBy returns when the app counts as stopped. In general that takes the whole stop budget,
 // even if a check finds the app stopped: a server closes its listener first, and may still write.
 func (m *StateMachine) appGoneBy() time.Duration {
-	answers := m.settings.SeesWorkload && !m.term.seenStopped
+	mayStillRun := m.settings.SeesWorkload && !m.term.seenStopped
 	switch {
 	case m.term.reportedStopped:
 		return 0
@@ -64,11 +65,11 @@ func (m *StateMachine) appGoneBy() time.Duration {
 		return timing.Never
 	case !m.orders.shutdown:
 		return m.budgetEnd()
-	case m.settings.NativeSidecar && answers: // after a failed liveness probe, only the sidecar restarts
+	case m.settings.NativeSidecar && mayStillRun: // after a failed liveness probe, only the sidecar restarts
 		return max(m.budgetEnd(), m.orders.appKilledBy)
 	case m.settings.NativeSidecar:
 		return m.orders.appKilledBy
-	case answers:
+	case mayStillRun:
 		return timing.Never
 	}
 	return m.budgetEnd()

@@ -17,8 +17,8 @@ type Ending struct {
 	Deletion Deletion
 }
 
-// Deleted reports whether the Pod may be being deleted. Each wait that keeps two Pods from acting at
-// once counts with that.
+// Deleted reports whether the Pod may be being deleted. Each wait that keeps two Pods from acting
+// at once must then assume a deletion.
 func (e Ending) Deleted() bool { return e.Deletion > NotDeleted }
 
 // Deletion says how sure a candidate is that its Pod is being deleted. A higher value is surer.
@@ -32,7 +32,7 @@ const (
 	DeletionCertain           // a retirement, or a drain that the Pod's own hook or the API server confirms
 )
 
-// deletion is what the candidate has learned since the last Resume.
+// deletion is what the candidate has learned about its Pod's deletion since the last Resume.
 type deletion struct {
 	byHook     bool          // the Pod's own hook has announced it
 	byAPI      bool          // the API server has confirmed it
@@ -66,7 +66,8 @@ func (m *StateMachine) noteHook() {
 	}
 }
 
-// confirmDeletion records the API server's reply, unless a resume has overtaken it.
+// confirmDeletion records the API server's reply, which confirms nothing if a resume has come
+// first.
 func (m *StateMachine) confirmDeletion(grace time.Duration) {
 	m.deletion.byAPI = m.Ending().Deleted()
 	if grace > 0 {
@@ -77,7 +78,8 @@ func (m *StateMachine) confirmDeletion(grace time.Duration) {
 // planEnd begins the grace period.
 func (m *StateMachine) planEnd() { m.term.finishBy = m.now + m.settings.Grace }
 
-// setGrace also lengthens a grace period that has begun. The kubelet enforces a shorter one.
+// setGrace changes the grace period. If that period has begun, it can only get longer, because the
+// kubelet enforces a shorter one by itself.
 func (m *StateMachine) setGrace(grace time.Duration) {
 	if m.now < m.term.finishBy {
 		m.term.finishBy += max(grace-m.settings.Grace, 0)
@@ -85,7 +87,8 @@ func (m *StateMachine) setGrace(grace time.Duration) {
 	m.settings.Grace = grace
 }
 
-// finishes reports whether an actor has the grace period. The release waits for it meanwhile.
+// finishes reports whether an actor is finishing its work within the grace period. The release
+// waits for it meanwhile.
 func (m *StateMachine) finishes(a Actor) bool {
 	return m.acts[a] && m.Holding() && m.now < m.term.finishBy && (a != Command || !m.term.reportedStopped)
 }
@@ -103,8 +106,8 @@ func (m *StateMachine) awaitsContainers() bool {
 // The kubelet signals a native sidecar when the app has ended, or else at the end of the grace
 // period. It counts that period in whole seconds from the sidecar's preStop hook.
 const (
-	// lastMoment is the least time that the kubelet gives an app between its signal and SIGKILL.
-	lastMoment = 2 * time.Second
+	// minKubeletGrace is the least time that the kubelet gives an app from its signal to SIGKILL.
+	minKubeletGrace = 2 * time.Second
 	// forcedGrace is the grace period of a forced deletion and of a hard eviction.
 	forcedGrace = time.Second
 	// hookDelay is how much later than the kubelet the candidate may start to count.
@@ -121,17 +124,19 @@ func (m *StateMachine) appKilledBy() time.Duration {
 	sinceHook := m.now - d.lastHookAt + hookDelay
 	forced := sinceHook >= forcedGrace && sinceHook < 2*forcedGrace
 	graceOver := m.now-d.at+hookDelay >= max(e.Grace-time.Second, forcedGrace) // a slow hook takes a second off
+	// In both cases, the kubelet has not waited for the app's end.
+	mayStillRun := forced || graceOver
 	switch {
-	// Clients wait. The Pod does not have to end before the next one serves, and the forwarder's hook
-	// makes each deletion look like a forced one.
+	// With a forwarder, clients are waiting, and this Pod does not have to end before the next one
+	// serves. Also, the forwarder's hook makes each deletion look like a forced one.
 	case m.settings.Forwards && m.orders.retired && m.phase == Stopping && !m.awaitsContainers():
 		return 0
 	case !e.Deleted() && e.Grace > 0: // the hook has failed, or had no time
-		return m.now + lastMoment
-	case !e.Deleted(), !forced && !graceOver:
+		return m.now + minKubeletGrace
+	case !e.Deleted(), !mayStillRun:
 		return 0
 	case !m.settings.PreStop: // the app has got its signal together with the hook
-		return d.lastHookAt + lastMoment + killDelay
+		return d.lastHookAt + minKubeletGrace + killDelay
 	}
-	return m.now + lastMoment
+	return m.now + minKubeletGrace
 }

@@ -141,7 +141,8 @@ func (m *StateMachine) record(e Event) {
 	}
 }
 
-// onLost reports a loss if it takes time from the workload.
+// onLost records that the lease is lost. It reports Lost if the workload still needed the lease,
+// and otherwise Released.
 func (m *StateMachine) onLost(reason string) {
 	kind := Released
 	if m.inTerm() || m.Ending().Planned || m.acts[Work] || m.Unstopped() {

@@ -8,7 +8,7 @@ import "time"
 
 // Orders are the orders that survive the restart of a candidate.
 type Orders struct {
-	Paused bool          // by Pause; the source of a PauseWithReason repeats it
+	Paused bool          // only by Pause: a PauseWithReason is ordered again after the restart
 	Rest   time.Duration // of a step-down, if that rest has not begun
 }
 

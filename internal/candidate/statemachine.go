@@ -134,7 +134,7 @@ var transitions = []transition{
 	{termPhases, causeWorkload, Stopping},
 	{[]Phase{Stopping}, causeStopped, Releasing},
 	{[]Phase{Stopping}, causeRunning, Closed}, // the lease expires by itself (rule 13)
-	{[]Phase{Stopping}, causeRestart, Closed}, // the same
+	{[]Phase{Stopping}, causeRestart, Closed}, // the lease expires by itself here too
 	{[]Phase{Releasing}, causeReleased, Standby},
 }
 
@@ -316,7 +316,8 @@ func (m *StateMachine) decideHolding() bool {
 // fails its health check while it may still act, so a retired holder ignores that check (rule 13).
 func (m *StateMachine) workloadEndsTerm() bool {
 	shutsDown := m.orders.retired && m.workloadObstacle.State == StateUnhealthy
-	return m.workloadObstacle != Status{} && !m.orders.draining && !shutsDown
+	ignored := m.orders.draining || shutsDown
+	return m.workloadObstacle != Status{} && !ignored
 }
 
 // become changes the phase. If transitions does not allow the change, there is a bug in this

@@ -7,7 +7,7 @@ var candidateMutants = []mutant{
 		`return m.now >= m.job.until && m.decideStopping()`, `return m.decideStopping()`),
 	endOfTerm("does not wait for the forwarder", "actors.go", `m.untilItEnds(Forwarder)`, `0`),
 	endOfTerm("does not wait for a living command", "actors.go", `{goneBy: m.commandGoneBy()}`, `{}`),
-	endOfTerm("does not wait for an app that still answers", "actors.go", `case answers:`, `case false:`),
+	endOfTerm("does not wait for an app that still answers", "actors.go", `case mayStillRun:`, `case false:`),
 	endOfTerm("counts the stop budget of a loss from the step-down", "statemachine.go", `m.term.budgetFrom = now`, ``),
 	endOfTerm("lets a command finish without a lease", "ending.go", `m.acts[a] && m.Holding()`, `m.acts[a]`),
 	endOfTerm("hides a loss from the function of Lead", "events.go", ` || m.acts[Work]`, ``),
