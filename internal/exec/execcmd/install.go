@@ -65,8 +65,9 @@ func copyBeside(path string, source io.Reader) (name string, err error) {
 	if err == nil {
 		err = target.Chmod(installedMode)
 	}
-	if closed := target.Close(); err == nil {
-		err = closed
+	closeErr := target.Close()
+	if err == nil {
+		err = closeErr
 	}
 	if err != nil {
 		_ = os.Remove(target.Name())

@@ -121,11 +121,13 @@ func (o *Options) Complete(f *settings.Flags, arguments []string) (err error) {
 			plaintext.Redact(arguments[0]), wantCommand)}
 	}
 	o.command = arguments
-	if o.wait, err = parseWait(o.waitText); err != nil {
+	o.wait, err = parseWait(o.waitText)
+	if err != nil {
 		return f.Reject("wait", o.waitText, waitAllowed)
 	}
 	var ok bool
-	if o.stopSignal, ok = signals.Parse(o.stopSignalText); !ok {
+	o.stopSignal, ok = signals.Parse(o.stopSignalText)
+	if !ok {
 		return f.Reject("stop-signal", o.stopSignalText, signals.Allowed)
 	}
 	if o.Sidecar == "" {
@@ -154,7 +156,8 @@ func (o *Options) completeAddresses(f *settings.Flags) error {
 	if !f.Given("sidecar-control") {
 		o.Control = "http://" + net.JoinHostPort(host, strconv.Itoa(port+1))
 	}
-	if host, port, err = loopback(o.Control); err != nil {
+	host, port, err = loopback(o.Control)
+	if err != nil {
 		return f.Reject("sidecar-control", o.Control, controlAllowed)
 	}
 	o.Control = "http://" + net.JoinHostPort(host, strconv.Itoa(port))
@@ -167,7 +170,9 @@ func loopback(address string) (host string, port int, err error) {
 	if err != nil {
 		return "", 0, err
 	}
-	if u.Scheme != "http" || u.User != nil || (u.Path != "" && u.Path != "/") || u.RawQuery != "" {
+	noPath := u.Path == "" || u.Path == "/"
+	onlyHost := u.User == nil && noPath && u.RawQuery == ""
+	if u.Scheme != "http" || !onlyHost {
 		return "", 0, fmt.Errorf("address %q: want only a scheme, a host and a port", address)
 	}
 	if err := httpapi.CheckLoopback(u.Host); err != nil {

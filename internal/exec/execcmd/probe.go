@@ -111,7 +111,8 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 	case f.Dash() >= 0 || len(arguments) != 1:
 		return &settings.Error{Text: probeWants}
 	}
-	if o.target, err = probe.Parse(arguments[0], o.headers); err != nil {
+	o.target, err = probe.Parse(arguments[0], o.headers)
+	if err != nil {
 		return &settings.Error{Text: fmt.Sprintf("exec probe: %v", err)}
 	}
 	return nil
@@ -142,7 +143,8 @@ func (o *ProbeOptions) run(ctx context.Context, p Process, running func() (bool,
 		_, err = fmt.Fprintf(p.Stdout, "ignored, because the command started %v ago\n", since.Round(time.Millisecond))
 		return err
 	}
-	if err = o.checkCommand(ctx, p, time.Now().Add(-since)); err != nil {
+	err = o.checkCommand(ctx, p, time.Now().Add(-since))
+	if err != nil {
 		if runs, _, unknown := running(); !runs && unknown == nil { // the term has ended meanwhile
 			return nil
 		}
@@ -153,13 +155,15 @@ func (o *ProbeOptions) run(ctx context.Context, p Process, running func() (bool,
 	return err
 }
 
-// checkCommand begins with the startup probe until that has passed in this term. The kubelet does
-// not run it again after it has passed on the standby.
+// checkCommand runs the readiness check. It first runs the startup probe, unless that has passed in
+// this term, because the kubelet does not run the startup probe again after it has passed on the
+// standby.
 func (o *ProbeOptions) checkCommand(ctx context.Context, p Process, start time.Time) error {
 	if o.startup != "" && o.askPassed(ctx, probe.Startup) != nil {
 		startup := ProbeOptions{command: strings.Split(o.startup, probe.WordSeparator), timeout: o.startupTimeout}
 		err := startup.check(ctx, p)
-		if o.report(ctx, probe.Startup, err == nil, time.Since(start)); err != nil {
+		o.report(ctx, probe.Startup, err == nil, time.Since(start))
+		if err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,8 @@ func sidecarAt(address string) sidecarclient.Client {
 var errNoReply = errors.New("no reply from the sidecar")
 
 // activeFor reports whether the command runs in another container, and for how long. No command runs
-// for long without its sidecar. A sidecar that is only slow may be active: that is errNoReply.
+// for long without its sidecar. A sidecar that is only slow may be active, so the result is then
+// errNoReply.
 func (o *ProbeOptions) activeFor(ctx context.Context, within time.Duration) (bool, time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -38,14 +39,16 @@ func (o *ProbeOptions) activeFor(ctx context.Context, within time.Duration) (boo
 }
 
 // runBesideSidecar probes a container that does not run the command. If the sidecar is slow, the
-// check comes first. Its failure then counts, unless the sidecar excuses it in the time that is left.
+// probe runs its check first, and then asks the sidecar again. A failed check counts, unless the
+// sidecar replies in time that no command runs, or that the command is still starting.
 func (o *ProbeOptions) runBesideSidecar(ctx context.Context, p Process) error {
 	end := time.Now().Add(o.timeout + 3*o.sidecarTimeout)
 	err := o.run(ctx, p, func() (bool, time.Duration, error) { return o.activeFor(ctx, o.sidecarTimeout) })
 	if !errors.Is(err, errNoReply) {
 		return err
 	}
-	if err = o.check(ctx, p); err == nil {
+	err = o.check(ctx, p)
+	if err == nil {
 		return nil
 	}
 	runs, since, unknown := o.activeFor(ctx, time.Until(end))
@@ -55,8 +58,8 @@ func (o *ProbeOptions) runBesideSidecar(ctx context.Context, p Process) error {
 	return err
 }
 
-// stillStarts reports whether --start-limit excuses a failure. A sidecar that is only slow may know
-// of an earlier success, so it excuses nothing.
+// stillStarts reports whether the probe ignores a failure because of --start-limit. If the sidecar
+// is only slow, the failure counts, because that sidecar may know of an earlier success.
 func (o *ProbeOptions) stillStarts(ctx context.Context, since time.Duration) bool {
 	if since >= o.startLimit {
 		return false

@@ -4,6 +4,7 @@
 // its processes are dead before another candidate can acquire the lease (rule 26 of
 // docs/architecture.md).
 //
-// A StateMachine makes the decisions: statemachine.go has its phases, wait.go and running.go the
-// two long ones. Run passes events to it, and carries out its effects.
+// A StateMachine makes the decisions: statemachine.go has its phases, wait.go has the wait for the
+// lease, and running.go the time in which the command runs. Run passes events to it, and carries
+// out its effects.
 package guard

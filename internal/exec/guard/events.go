@@ -20,7 +20,7 @@ const (
 	Signalled                  // the guard has got Event.Signal
 	Broken                     // there can be no more replies, because of Event.Err
 	Exited                     // the command's own process has exited; Event.Result
-	Gone                       // all its processes have; Event.Result, or Event.Err if it has not started
+	Gone                       // all its processes have exited; Event.Result, or Event.Err if it has not started
 	Idle                       // the answer to Hold: the forwarder has no connection to the command
 	Done                       // the answer to Record or End; Event.Err
 )

@@ -21,8 +21,9 @@ type exitRequests struct {
 
 	deletion election.Deletion
 	last     receivedSignal
-	// certain is the first signal that always asks to exit. guessed is the first one in a Pod that is
-	// being deleted, or just before; a resume takes it back.
+	// certain is the first signal that asks to exit in any Pod. guessed is the first signal that
+	// came during the Pod's deletion or just before it, and so probably from the kubelet. A resume
+	// clears guessed.
 	certain, guessed receivedSignal
 }
 
@@ -59,7 +60,8 @@ func (e *exitRequests) noteReply(now time.Duration, a Reply) {
 	}
 }
 
-// guess takes a signal for the kubelet's. SIGHUP needs a certain deletion, because it is usually a reload.
+// guess assumes that a signal is the kubelet's stop signal. SIGHUP usually asks for a reload, so it
+// counts only if the deletion is certain.
 func (e *exitRequests) guess(s receivedSignal) {
 	if s.number == syscall.SIGHUP && e.deletion != election.DeletionCertain {
 		return

@@ -66,7 +66,7 @@ type driver struct {
 	processes  ProcessTree
 	main, gone <-chan struct{} // of processes; nil after their event
 	killed     bool            // the log says that the guard kills these processes
-	refused    bool            // the log says that it may not
+	refused    bool            // the log says that the guard may not kill them
 }
 
 // Run waits until the candidate is active, runs the command until it exits or the term ends, and
@@ -97,7 +97,8 @@ func Run(ctx context.Context, cfg Config) (int, error) {
 	}
 }
 
-// next waits for an event. It prefers the command's exit: that may have come before the term's end.
+// next waits for an event. It returns the command's exit first, because the command may have exited
+// before the term ended.
 func (d *driver) next(done *<-chan struct{}) Event {
 	select {
 	case <-d.main:
@@ -166,7 +167,8 @@ func (d *driver) call(ctx context.Context, e Effect, answer EventKind, ask func(
 	d.tasks.Go(func() {
 		limited, cancel := context.WithTimeout(ctx, e.Limit)
 		defer cancel()
-		if err := ask(limited); err == nil || answer == Done {
+		err := ask(limited)
+		if err == nil || answer == Done {
 			d.send(ctx, Event{Kind: answer, Err: err})
 		}
 	})

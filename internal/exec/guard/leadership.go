@@ -75,8 +75,8 @@ type Leadership interface { //nolint:interfacebloat // one method for each messa
 	Stopping(ctx context.Context, term string) error
 	// RecordRun records on a quorum of nodes that the run Reply.RunID has succeeded.
 	RecordRun(ctx context.Context) error
-	// Ended ends what Begin has begun. It confirms that no process of that start is left, so that a
-	// hand-over waits no longer.
+	// Ended stops the requests for permits. It confirms that no process of that start is left, so
+	// that a hand-over waits no longer.
 	Ended(ctx context.Context, outcome Outcome) error
 }
 
@@ -109,7 +109,7 @@ type latestStart struct {
 
 func newLatestStart() *latestStart { return &latestStart{changed: make(chan struct{}, 1)} }
 
-// swap returns the start before. A zero start means that no command runs.
+// swap stores a start, and returns the previous one. A zero start means that no command runs.
 func (l *latestStart) swap(start Start) (before Start) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,7 +20,7 @@ import (
 // request, during which that sidecar does not release the lease.
 type hold struct {
 	start uint64
-	conn  syscall.Conn // nil if the sidecar is too old for this, too
+	conn  syscall.Conn // nil if the sidecar is so old that it knows no such request
 	end   func()
 }
 
@@ -29,7 +29,8 @@ func (s *Sidecar) askOldSidecar(ctx context.Context, start Start) (sidecarclient
 	h := s.currentHold()
 	if h.start != start.Number {
 		var err error
-		if h, err = s.openHold(ctx, start); err != nil {
+		h, err = s.openHold(ctx, start)
+		if err != nil {
 			return sidecarclient.Leadership{}, s.controlError(err)
 		}
 		s.swapHold(h).close()

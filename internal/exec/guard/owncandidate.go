@@ -138,7 +138,8 @@ func (o *OwnCandidate) RecordRun(ctx context.Context) error { return o.Candidate
 // Ended implements Leadership. After the last run of the command it does nothing, because the end
 // of Follow releases the lease.
 func (o *OwnCandidate) Ended(_ context.Context, outcome Outcome) error {
-	if o.start.swap(Start{}); outcome != Interrupted {
+	o.start.swap(Start{})
+	if outcome != Interrupted {
 		return nil
 	}
 	err := o.Candidate.Stopped()

@@ -70,7 +70,7 @@ func (m *StateMachine) stepRunning(e Event) {
 	case Tick, Broken, Done: // without replies, the permit ends
 	}
 	if e.Kind == Replied && m.exits.asked() && !c.asked { // the deletion shows that an earlier signal was the kubelet's
-		m.hold()
+		m.holdConnections()
 	}
 	c.asked = m.exits.asked()
 	if m.now >= c.permit.Ends {
@@ -102,7 +102,8 @@ func (m *StateMachine) nextCheck() time.Duration {
 	}
 }
 
-// order sends an action, or only news if there is none.
+// order sends an order to the keeper. Without an action, it sends one only if the order differs
+// from the last one.
 func (m *StateMachine) order(action stopping.Action, sig syscall.Signal) {
 	c := &m.command
 	o := stopping.Order{Schedule: c.permit.Schedule(), Asked: m.exits.asked() && m.exits.podEnds()}
@@ -114,7 +115,7 @@ func (m *StateMachine) order(action stopping.Action, sig syscall.Signal) {
 	m.emit(Effect{Kind: Order, Order: o})
 }
 
-// applyReply moves the permit. A failed request changes nothing.
+// applyReply extends or ends the permit. A failed request changes nothing.
 func (m *StateMachine) applyReply(a Reply) {
 	c := &m.command
 	granted, finishing := a.Start == m.start.Number && a.Term == m.start.Term, c.permit.FinishBy != 0
@@ -172,7 +173,7 @@ func (m *StateMachine) endTerm(reason string) {
 	if c.lost {
 		left := max(c.permit.Schedule().Kill, c.permit.FinishBy, m.now) - m.now // while the renewals succeed
 		m.Log.Info("term ended, stopping the command", "term", m.start.Term, "reason", reason, "killIn", left.String())
-		m.hold()
+		m.holdConnections()
 	}
 }
 
@@ -183,12 +184,13 @@ func (m *StateMachine) pass(sig syscall.Signal) {
 		return
 	}
 	m.order(stopping.PassExit, sig)
-	m.hold()
+	m.holdConnections()
 }
 
-// hold makes new connections wait, because the command is asked to exit (rule 25 of
-// docs/architecture.md). Without an answer, the keeper delays that signal for its full time.
-func (m *StateMachine) hold() {
+// holdConnections makes new connections wait, because the command is asked to exit (rule 25 of
+// docs/architecture.md). Without an answer, the keeper delays the signal for as long as its
+// schedule allows.
+func (m *StateMachine) holdConnections() {
 	if c := &m.command; c.permit.Forwards && c.orphansBy == 0 {
 		m.Log.Info("new connections wait, and the command's signal waits for the open ones", "term", m.start.Term)
 		m.emit(Effect{Kind: Hold, Start: m.start, Limit: c.permit.Budget})

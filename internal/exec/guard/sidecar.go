@@ -166,13 +166,13 @@ func (s *Sidecar) waitForNext(ctx context.Context, last Reply) {
 	case <-ctx.Done():
 	}
 	select {
-	case <-s.start.changed: // if both have come, one request is enough
+	case <-s.start.changed: // if the timer and a change have both come, one request is enough
 	default:
 	}
 }
 
-// ask asks for a permit after Begin, and otherwise only for the state. Without a reply, the end of a
-// term in the stream still counts.
+// ask asks for a permit after Begin, and otherwise only for the state. If the request fails, an
+// event of the stream that says "not active" replaces the reply.
 func (s *Sidecar) ask(ctx context.Context) Reply {
 	event, start, sent := s.swapEvent(nil), s.start.get(), s.Clock()
 	l, err := s.request(ctx, start)

@@ -45,11 +45,11 @@ type Settings struct {
 type phase uint8
 
 const (
-	waiting   phase = iota // until the candidate is active
-	asking                 // for the first permit of a start
-	running                // until all processes of the command are gone
-	recording              // a run of scheduled work that has succeeded
-	reporting              // the end of a start
+	waiting   phase = iota // the guard waits until the candidate is active
+	asking                 // it asks for the first permit of a start
+	running                // the command runs, until all its processes are gone
+	recording              // the guard records that a run of scheduled work has succeeded
+	reporting              // it reports the end of a start to the candidate
 	exited
 )
 
@@ -151,7 +151,8 @@ func (m *StateMachine) commandGone(result Result, err error) {
 
 var errLostBefore = errors.New("the lease was lost while the command ran")
 
-// exitAfterRecord shows after an error that another candidate may repeat the run.
+// exitAfterRecord returns the guard's exit after a successful run. err says why the run is not
+// recorded. The exit code then shows that another candidate may repeat the run.
 func exitAfterRecord(err error) *Effect {
 	if err == nil {
 		return &Effect{Kind: Exit}
@@ -180,7 +181,7 @@ func (m *StateMachine) stepEnding(e Event) {
 		m.Log.Info("end of the command not reported to the candidate: a hand-over may take up to a TTL",
 			"reason", e.Err.Error())
 	}
-	m.phase, m.wait.fresh = waiting, m.now
+	m.phase, m.wait.lastStartEnded = waiting, m.now
 	if m.exit != nil {
 		m.phase = exited
 		m.emit(*m.exit)

@@ -20,12 +20,13 @@ const startupTime = 3 * time.Second
 // leaseWait is one wait for the lease.
 type leaseWait struct {
 	began time.Duration
-	// fresh is when the last start ended. The reply to an earlier request may be about its term.
-	fresh    time.Duration
-	last     Reply // the last one that did not let the command start
-	answered bool
-	logged   string // the last reason in the log, without digits
-	warned   bool   // the log has an error about this wait
+	// lastStartEnded is when the last start ended. The guard ignores the reply to an earlier
+	// request, which may be about the term of that start.
+	lastStartEnded time.Duration
+	last           Reply // the last one that did not let the command start
+	answered       bool
+	logged         string // the last reason in the log, without digits
+	warned         bool   // the log has an error about this wait
 }
 
 // stepWaiting asks for a permit when the candidate is active, and starts the command with it.
@@ -64,11 +65,12 @@ func (m *StateMachine) endOfWait(e Event) *Effect {
 	return &Effect{Kind: Exit, Err: err}
 }
 
-// waitingReply reports whether the reply denies the permit that the guard has asked for.
+// waitingReply handles a reply while no command runs: it asks for a permit, or starts the command.
+// It reports whether the reply denies the permit that the guard has asked for.
 func (m *StateMachine) waitingReply(a Reply) (refused bool) {
 	valid := a.Active && m.now < a.Sent+a.ValidFor
 	switch {
-	case a.Sent < m.wait.fresh, m.phase == asking && a.Start != m.start.Number:
+	case a.Sent < m.wait.lastStartEnded, m.phase == asking && a.Start != m.start.Number:
 	case valid && m.phase == waiting:
 		m.phase, m.start = asking, Start{Number: m.start.Number + 1, Term: a.Term}
 		m.emit(Effect{Kind: Begin, Start: m.start})
@@ -87,7 +89,7 @@ func (m *StateMachine) noteObstacle(a Reply) {
 	w := &m.wait
 	w.last, w.answered = a, w.answered || a.Err == nil
 	starting := m.now-w.began < startupTime
-	unnoticed := a.State == election.StateNoCommand && starting // that command is this one
+	unnoticed := a.State == election.StateNoCommand && starting // the sidecar has not seen this guard connect yet
 	if reason := election.WithoutDigits(w.reason()); reason != w.logged && !unnoticed {
 		w.logged = reason
 		m.Log.Info("waiting for the lease", "reason", w.reason())

@@ -11,9 +11,9 @@ import (
 )
 
 // bystander finds out whether a supervisor has signalled all processes, as systemd does: then the
-// command already has the signal. That the keeper has it too proves nothing, because pidof finds
-// both processes of podlease. So the keeper has an idle child of another program, which blocks all
-// signals. The kernel shows which ones it got.
+// command already has the signal. A signal to both the guard and the keeper does not prove that,
+// because pidof finds both of them. So the keeper has an idle child of another program, which
+// blocks all signals. The kernel shows which ones it got.
 //
 // The zero value has no process, and never finds such a supervisor.
 type bystander struct{ pid int }
@@ -31,7 +31,7 @@ func bystanderProgram() string {
 	return path
 }
 
-// bystanderPatience is how long a signal must wait before got can tell.
+// bystanderPatience is how long the keeper delays a signal, so that the bystander can get it too.
 func bystanderPatience() time.Duration {
 	if bystanderProgram() == "" {
 		return 0

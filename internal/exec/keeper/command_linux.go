@@ -16,7 +16,8 @@ import (
 	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
-// checkInterval is how often the guard checks the keeper and the command without a cause.
+// checkInterval is how often the guard checks the keeper and the command, even if nothing has
+// happened.
 const checkInterval = time.Second
 
 // Command starts a command under a keeper. A program can have only one Command, because it reaps
@@ -65,7 +66,7 @@ func (c *Command) Start(env []string, first stopping.Order, contact guard.Contac
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := &tree{
-		command: c, standing: first, foreign: map[int]bool{}, wantsTerminal: interactive(),
+		command: c, lastOrder: first, foreign: map[int]bool{}, wantsTerminal: interactive(),
 		main: make(chan struct{}), gone: make(chan struct{}), marker: newMarker(),
 		sent: map[syscall.Signal]time.Time{},
 	}
@@ -93,7 +94,8 @@ func (c *Command) startKeeper(t *tree, env []string, contact guard.Contact) erro
 	t.order(stopping.NoAction) // the keeper starts the command when it has a schedule
 	hold := noFile
 	if contact.Hold != nil {
-		if hold, err = inheritable(contact.Hold); err != nil { // the sidecar has just closed it
+		hold, err = inheritable(contact.Hold)
+		if err != nil { // the sidecar has just closed it
 			return fmt.Errorf("%w: %w", guard.ErrTooLate, err)
 		}
 		defer unix.Close(hold)

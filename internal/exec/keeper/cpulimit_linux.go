@@ -13,8 +13,9 @@ import (
 )
 
 // Under a CPU limit, the guard and the keeper wait for their turn among all busy threads of the
-// command. With 200 threads and a tenth of a core, one round takes seconds. This file gets them their
-// turn earlier. It does nothing without a limit: there the command may compete with other programs.
+// command. With 200 threads and a tenth of a core, one round takes seconds. This file lets the
+// guard and the keeper run sooner. It does nothing without a limit: there the command may compete
+// with other programs.
 
 const (
 	// shortSlice is the least time slice that Linux accepts, from 6.12 on. A thread with a shorter slice

@@ -126,8 +126,8 @@ func (j *job) commandStopped(t *tree, sig syscall.Signal) {
 	}
 }
 
-// check lets a command try again that waits for the terminal. The keeper cannot report that if only
-// a child of the command has stopped, for example under timeout(1).
+// check continues a command that has stopped to wait for the terminal. The keeper cannot report
+// such a stop if only a child of the command has stopped, for example under timeout(1).
 func (j *job) check(t *tree) {
 	j.passOn(t)
 	childStopped := func(pid int) bool {

@@ -34,7 +34,8 @@ func Main() {
 	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}, signals: received}
 	k.Signals, k.received = l.signals, map[syscall.Signal]time.Duration{}
 	k.arrivals, k.reporter, k.cpuLimited = k.guard.arrivals(), l.reporter, hasCPULimit(os.DirFS("/"))
-	if errno, failed := errors.AsType[syscall.Errno](k.run(l)); failed {
+	err := k.run(l)
+	if errno, failed := errors.AsType[syscall.Errno](err); failed {
 		k.status.Errno = uint32(errno)
 	}
 	k.status.Gone = true
@@ -58,8 +59,8 @@ func ForwardedSignals() []os.Signal {
 	return out
 }
 
-// handOverTime is how long the guard may take to notice that all processes are gone.
-const handOverTime = 250 * time.Millisecond
+// guardAckTimeout is how long the guard may take to notice that all processes are gone.
+const guardAckTimeout = 250 * time.Millisecond
 
 // keeper is the state of the process lease-keeper. A stopping.StateMachine makes its decisions.
 type keeper struct {
@@ -148,9 +149,9 @@ func (k *keeper) do(e stopping.Effect, l launch) error {
 // guardTakesOver reports whether the guard answers that it has read the last status. It then
 // confirms the stop itself.
 func (k *keeper) guardTakesOver() bool {
-	for limit := time.After(handOverTime); ; {
+	for limit := time.After(guardAckTimeout); ; {
 		orders, closed := k.guard.arrived()
-		if answered := slices.Contains(orders, farewell); answered || closed {
+		if answered := slices.Contains(orders, goneAck); answered || closed {
 			return answered
 		}
 		select {
@@ -181,7 +182,8 @@ func (k *keeper) start(l launch) error {
 			Foreground: l.foreground && standardInput.foreground() == guardGroup,
 		},
 	})
-	if k.status.PID = int32(pid); err == nil {
+	k.status.PID = int32(pid)
+	if err == nil {
 		k.bystander = newBystander()
 	}
 	return err

@@ -14,8 +14,8 @@ import (
 // order is a message from the guard. The keeper answers each order with its status.
 type order = stopping.Order
 
-// farewell is the guard's answer to the status Gone. No other order is without a schedule.
-var farewell order
+// goneAck is the guard's answer to the status Gone. No other order is without a schedule.
+var goneAck order
 
 // status is a message from the keeper. It replaces the one before, so a lost one does no harm.
 type status struct {
@@ -45,7 +45,8 @@ func (l link[In, Out]) send(message Out) {
 	}
 }
 
-// arrivals says when to call arrived, until this process closes the socket.
+// arrivals returns a channel that says when to call arrived. The channel is closed when this
+// process closes the socket.
 func (l link[In, Out]) arrivals() <-chan struct{} {
 	arrivals := make(chan struct{}, 1)
 	go func() {

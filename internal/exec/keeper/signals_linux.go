@@ -28,7 +28,7 @@ type signaller struct {
 	bystander bystander
 	received  map[syscall.Signal]time.Duration // when the keeper itself last got each signal
 
-	spreading   bool  // all processes have got SIGTERM, except those in withoutTERM
+	sigtermSent bool  // all processes have got SIGTERM, except those in withoutTERM
 	withoutTERM []int // the processes that get it when their parent has exited
 }
 
@@ -50,7 +50,7 @@ func (k *keeper) allGot(now time.Duration, sig syscall.Signal) bool {
 	delete(k.received, sig)
 	k.bystander.end() // only a new process forgets the signal
 	k.bystander = newBystander()
-	k.spreading = k.spreading || sig == syscall.SIGTERM
+	k.sigtermSent = k.sigtermSent || sig == syscall.SIGTERM
 	return true
 }
 
@@ -61,7 +61,7 @@ func (k *keeper) signal(sig syscall.Signal) {
 	case !k.ToGroup:
 		_ = syscall.Kill(int(k.status.PID), sig)
 	case sig == syscall.SIGTERM:
-		k.spreading, k.withoutTERM = true, k.signalGroup(sig)
+		k.sigtermSent, k.withoutTERM = true, k.signalGroup(sig)
 	default:
 		_ = syscall.Kill(-int(k.status.PID), sig)
 	}
@@ -101,15 +101,20 @@ func (k *keeper) signalGroup(sig syscall.Signal) (others []int) {
 }
 
 // signalRest sends SIGTERM, once, to the processes that have not got it. A parent such as tini
-// passes a signal on by itself, and one such as Celery lets its children finish. So they have waited
-// until now.
+// passes a signal on by itself, and one such as Celery lets its children finish. That is why the
+// keeper has not signalled them earlier.
 func (k *keeper) signalRest() {
 	if k.status.Exited {
-		k.spreading = k.spreading || k.bystander.got(syscall.SIGTERM)
+		k.sigtermSent = k.sigtermSent || k.bystander.got(syscall.SIGTERM)
 		k.bystander.end()
 	}
-	if !k.spreading {
-		k.beginToSpread()
+	if !k.sigtermSent {
+		k.sigtermSent = true
+		if k.status.Exited {
+			k.withoutTERM = k.signalGroup(syscall.SIGTERM)
+		} else {
+			k.withoutTERM = slices.DeleteFunc(k.processes(), func(pid int) bool { return pid == int(k.status.PID) })
+		}
 	}
 	for _, pid := range k.withoutTERM {
 		_ = syscall.Kill(pid, syscall.SIGTERM)
@@ -137,13 +142,4 @@ func (k *keeper) followOrphans() time.Duration {
 		return timing.Never
 	}
 	return boottime.Now() + stopping.KillInterval
-}
-
-func (k *keeper) beginToSpread() {
-	k.spreading = true
-	if k.status.Exited {
-		k.withoutTERM = k.signalGroup(syscall.SIGTERM)
-		return
-	}
-	k.withoutTERM = slices.DeleteFunc(k.processes(), func(pid int) bool { return pid == int(k.status.PID) })
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
-// How many checks in a row the keeper may miss. The guard counts checks and not time, so that its
-// own freeze does not count.
+// These limits say how many checks in a row the keeper may miss. The guard counts checks and not
+// time, so that its own freeze does not count.
 const (
 	// maxUnanswered is long, because the command dies with its keeper, and a slow disk can hold the
 	// keeper in the command's start. The guard enforces the deadline alone until then.
@@ -38,7 +38,7 @@ type tree struct {
 	keeper     link[status, order]
 	keeperPID  int // 0 after the guard has reaped the keeper
 	unanswered int
-	standing   stopping.Order // the guard's last order, without its action
+	lastOrder  stopping.Order // the guard's last order, without its action
 	status     status
 	sent       map[syscall.Signal]time.Time // when the guard last ordered each signal
 	// foreign has the guard's descendants from before the start, such as the tee of a shell script.
@@ -73,7 +73,7 @@ func (t *tree) Result() (guard.Result, error) {
 // Order implements guard.ProcessTree.
 func (t *tree) Order(o stopping.Order) {
 	t.command.locked(func() {
-		t.standing = stopping.Order{Schedule: o.Schedule, Asked: o.Asked}
+		t.lastOrder = stopping.Order{Schedule: o.Schedule, Asked: o.Asked}
 		if o.Signal != 0 {
 			t.sent[syscall.Signal(o.Signal)] = time.Now()
 		}
@@ -85,7 +85,7 @@ func (t *tree) Order(o stopping.Order) {
 // endProbes makes the probes of the container pass after the end of the term. The kubelet does not
 // probe a container that it stops, either.
 func (t *tree) endProbes() {
-	if boottime.Now() >= t.standing.Schedule.Refuse {
+	if boottime.Now() >= t.lastOrder.Schedule.Refuse {
 		t.marker.remove()
 	}
 }
@@ -93,7 +93,7 @@ func (t *tree) endProbes() {
 // Kill implements guard.ProcessTree. It does not rely on the keeper.
 func (t *tree) Kill() (err error) {
 	t.command.locked(func() {
-		t.standing.Schedule.Kill = min(t.standing.Schedule.Kill, boottime.Now())
+		t.lastOrder.Schedule.Kill = min(t.lastOrder.Schedule.Kill, boottime.Now())
 		t.order(stopping.NoAction)
 		if t.status.PID == 0 { // a late keeper must not start the command
 			t.killKeeper()
@@ -104,7 +104,7 @@ func (t *tree) Kill() (err error) {
 }
 
 func (t *tree) order(a stopping.Action) {
-	o := t.standing
+	o := t.lastOrder
 	o.Action = a
 	t.keeper.send(o)
 }
@@ -136,7 +136,7 @@ func (t *tree) follow() {
 	for s := range t.keeper.messages {
 		t.command.locked(func() { t.update(s) })
 		if s.Gone {
-			t.keeper.send(farewell)
+			t.keeper.send(goneAck)
 			return
 		}
 	}

@@ -79,7 +79,8 @@ func (o *Options) completeOwn(f *settings.Flags) error {
 	if o.lease.StopBudget < minStopBudget {
 		return f.Reject("stop-budget", o.lease.StopBudget.String(), budgetAllowed)
 	}
-	if o.warnings, err = f.CompletePriority(&o.priority); err != nil {
+	o.warnings, err = f.CompletePriority(&o.priority)
+	if err != nil {
 		return err
 	}
 	o.warnings = append(o.warnings, warnings...)
@@ -93,7 +94,8 @@ func (o *Options) completeOwn(f *settings.Flags) error {
 // exec needs neither.
 func orSidecar(f *settings.Flags, err error) error {
 	missing, ok := errors.AsType[*settings.Error](err)
-	if !ok || f.Given(missing.Flag) || missing.Flag != "lock" && missing.Flag != "redis" {
+	aboutLease := ok && (missing.Flag == "lock" || missing.Flag == "redis")
+	if !aboutLease || f.Given(missing.Flag) {
 		return err
 	}
 	return &settings.Error{

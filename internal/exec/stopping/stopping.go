@@ -31,7 +31,7 @@ type Action uint8
 const (
 	NoAction Action = iota
 	Pass            // pass Order.Signal on
-	PassExit        // the same for a signal that asks the command to exit: it waits for the forwarder
+	PassExit        // like Pass, for a signal that asks the command to exit: it waits for the forwarder
 	Idle            // the forwarder has no connection to the command, and opens none
 	Suspend         // stop all processes, as Ctrl-Z does
 	Resume          // continue them
@@ -90,8 +90,8 @@ type stopSignal uint8
 
 const (
 	notAsked       stopSignal = iota
-	askedOtherwise            // by SIGTERM, which is not the stop signal
-	askedByKeeper             // the same signal from the guard would be a second one
+	askedOtherwise            // the command has got SIGTERM, which is not its stop signal
+	askedByKeeper             // the keeper has sent the stop signal, so it drops the guard's next one
 	asked
 )
 
@@ -107,20 +107,20 @@ type waitingSignal struct {
 type StateMachine struct {
 	Settings
 
-	now      time.Duration
-	effects  []Effect
-	schedule term.Schedule
-	started  bool
-	ended    bool // the term has ended
-	lowered  bool // the command's priority
-	stop     stopSignal
-	guessed  bool // the last Order.Asked
-	waiting  []waitingSignal
+	now            time.Duration
+	effects        []Effect
+	schedule       term.Schedule
+	started        bool
+	ended          bool // the term has ended
+	lowered        bool // the keeper has lowered the command's priority
+	stop           stopSignal
+	askedByKubelet bool // the last Order.Asked
+	waiting        []waitingSignal
 
-	exited    bool          // the command's own process
-	restAt    time.Duration // when the others get SIGTERM because of that
-	restAsked bool
-	reportAt  time.Duration
+	exited        bool          // the command's own process has exited
+	signalRestAt  time.Duration // when the other processes get SIGTERM after that exit
+	restSignalled bool
+	reportAt      time.Duration
 }
 
 // New returns a state machine. Its first event must have an order.
@@ -146,7 +146,8 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 		m.emit(Report)
 	}
 	ends := !m.ended && now >= min(m.schedule.Refuse, m.schedule.Kill)
-	if m.ended = m.ended || ends; ends && !m.exited {
+	m.ended = m.ended || ends
+	if ends && !m.exited {
 		m.emit(Interrupt)
 	}
 	if now >= m.schedule.Kill {
@@ -172,16 +173,16 @@ func (m *StateMachine) record(e Event) {
 	for _, o := range e.Orders {
 		m.reportAt = m.now + guardSilence
 		m.reschedule(o.Schedule)
-		m.guessed = o.Asked
+		m.askedByKubelet = o.Asked
 	}
 	if e.GuardDied {
 		m.schedule = term.Schedule{}
 	}
 	if e.Exited {
-		m.exited, m.restAt, m.restAsked = true, m.now, false
+		m.exited, m.signalRestAt, m.restSignalled = true, m.now, false
 	}
 	if e.Signalled { // a supervisor may be about to signal the other processes too
-		m.restAt += m.Patience
+		m.signalRestAt += m.Patience
 	}
 }
 
@@ -229,7 +230,7 @@ func (m *StateMachine) pass(sig syscall.Signal, exits bool) {
 // askToExit sends the stop signal at the end of the term. A command that has got another signal
 // instead gets it only if it outlives that one, shortly before SIGKILL.
 func (m *StateMachine) askToExit() {
-	waits := (m.stop == askedOtherwise || m.guessed) && m.now < m.schedule.SignalAll
+	waits := (m.stop == askedOtherwise || m.askedByKubelet) && m.now < m.schedule.SignalAll
 	if m.ended && m.stop <= askedOtherwise && !waits {
 		m.stop = askedByKeeper
 		m.enqueue(m.Stop, true)
@@ -248,7 +249,8 @@ func (m *StateMachine) enqueue(sig syscall.Signal, exits bool) {
 	m.waiting = append(m.waiting, w)
 }
 
-// dueAt is never after the schedule's time for the stop signal, unless the signal has come later.
+// dueAt returns when a waiting signal is sent. The wait for the forwarder ends at the schedule's
+// time for the stop signal, at the latest.
 func (m *StateMachine) dueAt(w waitingSignal) time.Duration {
 	if m.exited { // no connection is left to wait for
 		return w.due
@@ -258,13 +260,15 @@ func (m *StateMachine) dueAt(w waitingSignal) time.Duration {
 
 func (m *StateMachine) sendDue() {
 	for ; len(m.waiting) > 0 && m.dueAt(m.waiting[0]) <= m.now; m.waiting = m.waiting[1:] {
-		// After the command's own process, SignalRest asks the others to exit.
-		if sig := m.waiting[0].sig; !m.exited || sig != m.Stop && sig != syscall.SIGTERM {
+		// After the command's own process has exited, SignalRest asks the others to exit.
+		sig := m.waiting[0].sig
+		leftToSignalRest := m.exited && (sig == m.Stop || sig == syscall.SIGTERM)
+		if !leftToSignalRest {
 			m.effects = append(m.effects, Effect{Kind: Signal, Signal: sig})
 		}
 	}
-	if !m.restAsked && m.now >= m.restAt && (m.exited || m.ended && m.now >= m.schedule.SignalAll) {
-		m.restAsked = true
+	if !m.restSignalled && m.now >= m.signalRestAt && (m.exited || m.ended && m.now >= m.schedule.SignalAll) {
+		m.restSignalled = true
 		m.emit(SignalRest)
 	}
 }
@@ -276,7 +280,7 @@ func (m *StateMachine) Wake() time.Duration {
 		return m.now + KillInterval
 	}
 	next := min(s.Kill, m.reportAt)
-	for _, at := range [...]time.Duration{s.Refuse, s.Lost, s.SignalAll, m.restAt} {
+	for _, at := range [...]time.Duration{s.Refuse, s.Lost, s.SignalAll, m.signalRestAt} {
 		if at > m.now {
 			next = min(next, at)
 		}
