@@ -14,7 +14,7 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/routing"
 )
 
-// A former holder is often deleted, so the notifier gives up.
+// A former holder is often deleted, so the notifier gives up after a few tries.
 const (
 	noticeTries    = 10
 	noticeInterval = time.Second

@@ -75,7 +75,8 @@ func (o *options) parse(f *settings.Flags, args, env []string) error {
 		if !ok {
 			return reject("port", text)
 		}
-		if o.relay.Ports = append(o.relay.Ports, port); spec.Collide(o.relay.Ports) {
+		o.relay.Ports = append(o.relay.Ports, port)
+		if spec.Collide(o.relay.Ports) {
 			return f.Reject("port", text, "a new NAME, and LISTEN and PEER that differ from all other numbers")
 		}
 	}

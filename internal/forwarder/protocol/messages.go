@@ -60,8 +60,8 @@ const (
 	Serving   Stage = iota
 	Starting        // the app has not passed its probe in this term yet (rule 23)
 	Signalled       // it is about to get a signal that it may outlive (rule 25)
-	Exiting         // the same, but its Pod ends
-	Finishing       // the term has had a planned end, and the app has been told to stop (rule 22)
+	Exiting         // like Signalled, but its Pod ends
+	Finishing       // the term has had a planned end, and the app has been asked to stop (rule 22)
 )
 
 // Holder says where the active Pod is. It comes from the nodes, and may be stale or forged.

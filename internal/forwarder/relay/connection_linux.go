@@ -11,11 +11,11 @@ import (
 type phase uint8
 
 const (
-	introducing phase = iota // for the hello of a standby
-	queued                   // for a route, or for its turn
-	dialing                  // for the app, or for the answer of the active Pod
-	open                     // for bytes
-	failing                  // for the delivery of its last bytes, and then gets a reset
+	introducing phase = iota // it waits for the hello of a standby
+	queued                   // it waits for a route, or for its turn
+	dialing                  // it waits for the app, or for the answer of the active Pod
+	open                     // it passes bytes
+	failing                  // it waits for the delivery of its last bytes, and then gets a reset
 	phases
 )
 
@@ -27,15 +27,15 @@ const resetDelay = 5 * time.Second
 // The relay reads no byte of the client before the phase open. So it can dial again until then, and
 // sends nothing twice.
 type connection struct {
-	port     *port
-	fromPeer bool
-	atApp    bool // the client has connected to the app's own number
-	client   *stream
-	server   *stream       // nil before dialing
-	route    routing.Route // of server
-	greeted  bool          // server got the hello
-	hurries  bool          // the hello of this dial is Greeting.Hurry
-	plain    bool          // that of the last one was, and has failed
+	port        *port
+	fromPeer    bool
+	atApp       bool // the client has connected to the app's own number
+	client      *stream
+	server      *stream       // nil before dialing
+	route       routing.Route // of server
+	greeted     bool          // server got the hello
+	hurries     bool          // the hello of this dial is Greeting.Hurry
+	hurryFailed bool          // the last dial has failed, and its hello was Greeting.Hurry
 	exchange
 
 	phase          phase
@@ -55,7 +55,7 @@ func (r *Relay) enter(c *connection, next phase) {
 func (r *Relay) watch(c *connection, s *stream) error {
 	return r.poller.add(s.socket, func(events uint32) {
 		s.note(events)
-		r.setHalfClosed(c, c.phase < open && c.client.marked)
+		r.setHalfClosed(c, c.phase < open && c.client.endOrUrgent)
 		r.advance(c)
 	})
 }

@@ -71,9 +71,11 @@ func (r *Relay) dial(c *connection) error {
 	return nil
 }
 
-// mustHurry alternates after a failure, because the peer may be too old for Greeting.Hurry.
+// mustHurry reports whether the client has waited so long that the dial sends Greeting.Hurry. After
+// such a dial has failed, the next one sends the plain hello, because the peer may be too old for
+// Greeting.Hurry.
 func (r *Relay) mustHurry(c *connection) bool {
-	return !c.plain && r.now >= c.arrived+r.stateMachine.Patience()
+	return !c.hurryFailed && r.now >= c.arrived+r.stateMachine.Patience()
 }
 
 // expireDial applies the time limits of a dial.
@@ -114,7 +116,8 @@ func (r *Relay) continueDial(c *connection) {
 func (r *Relay) greet(c *connection) {
 	if !c.greeted {
 		hello := c.port.greeting.Hello
-		if c.greeted = true; c.hurries {
+		c.greeted = true
+		if c.hurries {
 			hello = c.port.greeting.Hurry()
 		}
 		c.server.write([]byte(hello)) // after an error, the peer may still have answered Full
@@ -132,7 +135,7 @@ func (r *Relay) greet(c *connection) {
 }
 
 func (r *Relay) dialFailed(c *connection, err error) {
-	c.port.failure, c.port.retryAt, c.plain = err, r.now+tick, c.hurries
+	c.port.failure, c.port.retryAt, c.hurryFailed = err, r.now+tick, c.hurries
 	r.requeue(c)
 }
 
@@ -155,14 +158,15 @@ func (r *Relay) reroute(p *port, before, route routing.Route) {
 		r.requeue(c)
 	}
 	for c := range p.each(queued) {
-		if c.plain = false; c.fromPeer && (!route.Target.Local() || route.Term != before.Term) {
+		c.hurryFailed = false
+		if c.fromPeer && (!route.Target.Local() || route.Term != before.Term) {
 			r.reject(c) // its standby tries again
 		}
 	}
 	// An earlier holder resets its connections itself, unless its machine has failed.
 	for c := range p.each(open) {
 		if c.route.Target == routing.Peer && route.Target != routing.Nowhere && c.route != route {
-			c.server.suspect()
+			c.server.probeQuickly()
 		}
 	}
 }

@@ -22,7 +22,7 @@ const shutdownTime = 5 * time.Second
 func (c *connection) busy(now, idleLimit time.Duration) bool {
 	recent := now < c.since+idleLimit
 	if c.client.shut { // the kernel has the app's whole stream, so only an upload can go on
-		return c.asked && recent || c.client.hasBytes()
+		return c.clientSentLast && recent || c.client.hasBytes()
 	}
 	if c.unanswered(now-c.since) || recent || c.server.hasBytes() {
 		return true
@@ -61,7 +61,8 @@ func (p *port) waitsAtPeer() bool {
 	return first != nil && connectionOf(first).greeted
 }
 
-// cut resets the chosen connections to the app. The app's side is urgent, so it comes first.
+// cut resets the chosen connections to the app. It closes all sockets to the app first, because no
+// more bytes may reach the app.
 func (r *Relay) cut(chosen func(*connection) bool) {
 	var cut []*connection
 	for _, p := range r.ports {

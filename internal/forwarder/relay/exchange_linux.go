@@ -5,7 +5,8 @@ import "time"
 const (
 	// exchangeGap is the least silence between two exchanges.
 	exchangeGap = 100 * time.Millisecond
-	// receiptSize is enough for a window update and a ping of HTTP/2 in TLS records.
+	// receiptSize is the size of the largest receipt: a short message that only confirms a request.
+	// It is enough for a window update and a ping of HTTP/2 in TLS records.
 	receiptSize = 80
 	// shutdownIdle is how long a connection may be idle after shutdownTime.
 	shutdownIdle = time.Second
@@ -16,9 +17,9 @@ const (
 // exchange describes the last bytes that have passed a connection without a pause. It lets the relay
 // guess whether a request is under way, without knowing the protocol.
 type exchange struct {
-	asked   bool   // the client has spoken last
-	begun   bool   // by the client
-	replied uint64 // bytes of the app
+	clientSentLast bool   // the client has sent the last bytes
+	begunByClient  bool   // the client has begun the exchange
+	replied        uint64 // how many bytes the app has sent in it
 
 	// pause is the silence before the last exchange that the client began, and pauseEnd is its end.
 	// A stream of the app sets both to zero.
@@ -31,20 +32,20 @@ func (e *exchange) record(now, silence time.Duration, up, down uint64) {
 	switch {
 	case paused && up > 0:
 		e.pause, e.pauseEnd = silence, now
-	case paused && !e.begun: // the app continues unasked
+	case paused && !e.begunByClient: // the app sends more without a request
 		e.pause, e.pauseEnd = 0, 0
 	}
 	if paused || up > receiptSize { // a first request follows the handshake without a pause
-		e.begun, e.replied = up > 0, 0
+		e.begunByClient, e.replied = up > 0, 0
 	}
-	e.asked = up > 0
+	e.clientSentLast = up > 0
 	e.replied += down
 }
 
-// unanswered reports whether the client may wait for an answer after this silence: it has spoken last,
-// or the app may only have confirmed the request.
+// unanswered reports whether the client may wait for an answer after this silence: it has sent the
+// last bytes, or the app may only have confirmed the request.
 func (e *exchange) unanswered(silence time.Duration) bool {
-	return e.asked || e.begun && e.replied <= receiptSize && silence < receiptIdle
+	return e.clientSentLast || e.begunByClient && e.replied <= receiptSize && silence < receiptIdle
 }
 
 // shutdownLimit returns how long the connection may be idle in a relay that has stopped listening.

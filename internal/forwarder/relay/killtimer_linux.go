@@ -9,7 +9,8 @@ import (
 )
 
 // killTimer makes the kernel send SIGKILL to this process. That also works while the process is
-// frozen between a look at the clock and a write. The first process of a container ignores it.
+// frozen after it has read the clock and before it writes. The first process of a container ignores
+// it.
 type killTimer struct {
 	id int32
 	at time.Duration

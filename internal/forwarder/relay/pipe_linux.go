@@ -48,7 +48,7 @@ func (s *stream) fillPipe(b *buffers) {
 	case n > 0:
 		s.pipe, b.pipes = b.pipes[last], b.pipes[:last]
 		s.pipe.length, s.lastRead = n, n
-	case errno == unix.EAGAIN && !s.marked:
+	case errno == unix.EAGAIN && !s.endOrUrgent:
 		s.readable = false
 	default:
 		s.lastRead, s.broken = 0, s.broken || errno != 0 && errno != unix.EAGAIN
@@ -65,7 +65,8 @@ func (s *stream) drainPipe(to *stream, b *buffers) (sent int) {
 			break
 		}
 		sent += n
-		if s.pipe.length -= n; s.pipe.length == 0 {
+		s.pipe.length -= n
+		if s.pipe.length == 0 {
 			s.returnPipe(b)
 		}
 	}
@@ -78,7 +79,8 @@ func (s *stream) returnPipe(b *buffers) {
 	if p == nil {
 		return
 	}
-	if s.pipe = nil; p.length > 0 {
+	s.pipe = nil
+	if p.length > 0 {
 		n, _ := unix.Read(p.out, b.bytes)
 		p.length -= n
 	}

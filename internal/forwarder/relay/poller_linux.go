@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// batch bounds the work between two looks at the clock and at the sidecar's orders.
+// batch bounds the work that the relay does before it reads the clock and the sidecar's orders
+// again.
 const batch = 64
 
 // edges reports each change of a socket once.

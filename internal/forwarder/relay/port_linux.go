@@ -36,7 +36,8 @@ func (p *port) each(wanted ...phase) iter.Seq[*connection] {
 		for _, phase := range wanted {
 			for e := p.in[phase].Front(); e != nil; {
 				c := connectionOf(e)
-				if e = e.Next(); !yield(c) {
+				e = e.Next()
+				if !yield(c) {
 					return
 				}
 			}

@@ -67,10 +67,12 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 		stoppedAt: timing.Never, served: make(chan string, spec.MaxPorts),
 	}
 	var err error
-	if r.poller, err = newPoller(); err != nil {
+	r.poller, err = newPoller()
+	if err != nil {
 		return nil, err
 	}
-	if r.killTimer, err = newKillTimer(); err != nil {
+	r.killTimer, err = newKillTimer()
+	if err != nil {
 		return nil, err
 	}
 	for i, declared := range cfg.Ports {
@@ -100,7 +102,8 @@ func (r *Relay) Follow(order protocol.Order) {
 	r.poller.wake()
 }
 
-// Serves tells Run that another Pod's app accepts connections at this port. Any goroutine may call it.
+// Serves reports to Run that another Pod's app accepts connections at this port. Any goroutine may
+// call it.
 func (r *Relay) Serves(port string) {
 	select {
 	case r.served <- port:
@@ -205,7 +208,8 @@ func (r *Relay) report(ordered bool) {
 	var toApp, seeking bool
 	for _, p := range r.ports {
 		toApp = toApp || p.stats.ToApp > 0
-		if p.stats.Waiting = p.waiting(); p.stats.Waiting > 0 {
+		p.stats.Waiting = p.waiting()
+		if p.stats.Waiting > 0 {
 			r.lastClient = r.now
 			r.stateMachine.Waits(r.now)
 			seeking = seeking || target == routing.Nowhere || target == routing.Peer && p.failure != nil

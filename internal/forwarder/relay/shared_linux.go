@@ -56,8 +56,9 @@ func (r *Relay) shares(s *sharedPort) bool {
 	return r.mayShare && !r.stopped() && !r.stateMachine.Avoids(s.port.Name)
 }
 
-// leaveAppPorts comes before each dial and each report. So the relay never dials itself, and a
-// report confirms that the ports are free. Accepted connections stay, unless a start has failed.
+// leaveAppPorts stops listening at the app's ports that the relay may no longer use. It runs before
+// each dial and each report. So the relay never dials itself, and a report confirms that the ports
+// are free. Accepted connections stay, unless a start has failed.
 func (r *Relay) leaveAppPorts() {
 	for _, s := range r.shared {
 		if !r.shares(s) {
@@ -122,7 +123,8 @@ func (r *Relay) share(ctx context.Context, s *sharedPort) error {
 	if err != nil {
 		return err
 	}
-	if s.socket, err = listenSocket(ctx, s.address); err != nil {
+	s.socket, err = listenSocket(ctx, s.address)
+	if err != nil {
 		return errors.Join(err, marker.Close())
 	}
 	if err := r.listen(s.listener); err != nil {
@@ -152,18 +154,18 @@ func (r *Relay) shareFailed(s *sharedPort, err error) {
 	if s.failingSince == 0 {
 		s.failingSince = r.now
 	}
-	cure := fmt.Sprintf("use the targetPort %q", s.port.Name)
+	advice := fmt.Sprintf("use the targetPort %q", s.port.Name)
 	switch {
 	case errors.Is(err, unix.EACCES):
 		s.retryAt = r.now + time.Minute // only a change of the Pod helps
-		cure = fmt.Sprintf("set the sysctl %s to \"%d\" in the Pod's securityContext, or %s",
-			spec.LowPortSysctl, s.port.App, cure)
+		advice = fmt.Sprintf("set the sysctl %s to \"%d\" in the Pod's securityContext, or %s",
+			spec.LowPortSysctl, s.port.App, advice)
 	case errors.Is(err, unix.EADDRINUSE) && r.now < s.failingSince+inUsePatience:
 		return
 	case errors.Is(err, unix.EADDRINUSE):
-		cure = "list the port on the container that listens there, and let the app set SO_REUSEADDR; or " + cure
+		advice = "list the port on the container that listens there, and let the app set SO_REUSEADDR; or " + advice
 	}
-	r.setFault(s, fmt.Sprintf("this standby refuses clients at port %d: %v: %s", s.port.App, err, cure))
+	r.setFault(s, fmt.Sprintf("this standby refuses clients at port %d: %v: %s", s.port.App, err, advice))
 }
 
 func (r *Relay) setFault(s *sharedPort, fault string) {

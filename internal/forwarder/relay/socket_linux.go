@@ -66,8 +66,8 @@ func (s socket) configure() error {
 // tune sets an option that no guarantee depends on. A sandbox may not know it.
 func (s socket) tune(level, name, value int) { _ = unix.SetsockoptInt(int(s), level, name, value) }
 
-// suspect makes the connection fail within about three seconds if the other side has vanished.
-func (s socket) suspect() {
+// probeQuickly makes the connection fail within about three seconds if the other side has vanished.
+func (s socket) probeQuickly() {
 	s.tune(unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 3000)
 	s.tune(unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, 1)
 	s.tune(unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, 1)
@@ -180,7 +180,8 @@ func dialFrom(port uint16, to netip.AddrPort) (socket, error) {
 	}
 	s := socket(fd)
 	s.tune(unix.SOL_SOCKET, unix.SO_RCVBUF, serverBuffer)
-	if err = s.configure(); err == nil && port != 0 {
+	err = s.configure()
+	if err == nil && port != 0 {
 		s.tune(unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 		err = unix.Bind(fd, local)
 	}

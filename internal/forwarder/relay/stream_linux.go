@@ -23,19 +23,19 @@ const (
 type stream struct {
 	socket
 	readable, writable bool
-	marked             bool   // an end or urgent data follows, so a short read does not mean "no more"
+	endOrUrgent        bool   // an end or urgent data follows, so a short read does not mean "no more"
 	lastRead           int    // in bytes
 	complete           bool   // the FIN has arrived, so a later error does not cut the stream
 	ended              bool   // all bytes were read
 	shut               bool   // the relay has sent its FIN
 	broken             bool   // reset or timed out; bytes that arrived before can still be read
 	kept               []byte // read from this socket, and not sent yet
-	pipe               *pipe  // the same; nil if empty
+	pipe               *pipe  // like kept, but in a pipe; nil if empty
 }
 
 func (s *stream) note(events uint32) {
-	s.marked = s.marked || events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLPRI) != 0
-	s.readable = s.readable || s.marked || events&unix.EPOLLIN != 0
+	s.endOrUrgent = s.endOrUrgent || events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLPRI) != 0
+	s.readable = s.readable || s.endOrUrgent || events&unix.EPOLLIN != 0
 	s.writable = s.writable || events&unix.EPOLLOUT != 0
 	s.broken = s.broken || events&unix.EPOLLERR != 0
 	s.complete = s.complete || !s.broken && events&(unix.EPOLLRDHUP|unix.EPOLLHUP) == unix.EPOLLRDHUP
@@ -60,7 +60,7 @@ func (s *stream) read(p []byte, flags uintptr) []byte {
 		s.ended, s.broken = true, s.broken || errno != 0
 		s.complete = s.complete || !s.broken
 	default:
-		s.readable = n == len(p) || s.marked
+		s.readable = n == len(p) || s.endOrUrgent
 	}
 	return p[:n]
 }
@@ -95,7 +95,9 @@ func (s *stream) readLine(buffer []byte) (line string, done bool) {
 
 // canCopyTo reports whether copyTo has work that needs no further event.
 func (s *stream) canCopyTo(to *stream) bool {
-	return to.writable && !to.broken && !s.ended && (s.readable || len(s.kept) > 0 || s.pipe != nil)
+	canSend := to.writable && !to.broken
+	mayHaveBytes := s.readable || len(s.kept) > 0 || s.pipe != nil
+	return canSend && mayHaveBytes && !s.ended
 }
 
 // copyTo does a bounded amount of work, and returns the number of bytes that it has sent. It passes
@@ -138,7 +140,8 @@ func (s *stream) copyLarge(to *stream, buffer []byte) int {
 	if n == 0 {
 		return 0
 	}
-	if discarded, _ := s.receive(data[:n], unix.MSG_TRUNC); discarded != n {
+	discarded, _ := s.receive(data[:n], unix.MSG_TRUNC)
+	if discarded != n {
 		s.ended, s.broken, s.complete = true, true, false // the next read would repeat bytes
 	}
 	return n

@@ -5,11 +5,12 @@ import "time"
 // This file decides when the forwarder listens at the app's own ports (rule 27 of
 // docs/architecture.md).
 
-// AtAppPorts reports whether the forwarder may listen there as soon as they are free. A frozen sidecar
-// sends no order, but its command is dead when the permit has expired and another Pod has the term.
+// AtAppPorts reports whether the forwarder may listen at the app's ports as soon as they are free.
+// A frozen sidecar sends no order, but its command is dead when the permit has expired and another
+// Pod has the term.
 func (m *StateMachine) AtAppPorts(now time.Duration) bool {
-	succeeded := !m.withdrawn && now >= m.permit.Deadline && MayDial(m.podIP, m.holder.IP)
-	return !m.ports.LeftToOthers && (m.ports.Standby || m.ports.Stopping || succeeded)
+	replaced := !m.withdrawn && now >= m.permit.Deadline && MayDial(m.podIP, m.holder.IP)
+	return !m.ports.LeftToOthers && (m.ports.Standby || m.ports.Stopping || replaced)
 }
 
 // Avoids reports whether the forwarder must have no socket at the app's number of this port, not even

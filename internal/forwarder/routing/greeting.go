@@ -28,5 +28,6 @@ func NewGreeting(term, port string) Greeting {
 	}
 }
 
-// Hurry replaces Hello if the client has used up its patience. An older forwarder rejects it.
+// Hurry replaces Hello if the client has waited for StateMachine.Patience. An older forwarder
+// rejects it.
 func (g Greeting) Hurry() string { return strings.Replace(g.Hello, "hello", "hurry", 1) }

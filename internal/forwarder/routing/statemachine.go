@@ -20,7 +20,7 @@ const (
 	App                       // this Pod is active
 	Peer                      // the forwarder of the active Pod
 	StartingApp               // new connections wait here, also those of standbys, until the target is App
-	StoppingApp               // the same, until the next holder is known
+	StoppingApp               // they wait here too, until the next holder is known
 )
 
 func (t Target) String() string {
@@ -66,7 +66,7 @@ type StateMachine struct {
 
 	permit             protocol.Permit // the last one
 	withdrawn          bool            // the last order had no permit
-	began, activeUntil time.Duration   // the term
+	began, activeUntil time.Duration   // the start and the end of the term
 	hurried            bool            // a new connection cannot wait for the permit's WarmAt
 	overdueAt          time.Duration   // a new connection has waited long enough for the open ones
 
@@ -91,7 +91,8 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 		m.holder, m.fromNotice = order.Holder, false
 	}
 	p := order.Permit
-	if m.withdrawn = p.Term == ""; m.withdrawn {
+	m.withdrawn = p.Term == ""
+	if m.withdrawn {
 		m.activeUntil, m.permit.FinishBy = min(m.activeUntil, now), min(m.permit.FinishBy, now+m.permit.Budget/2)
 		return
 	}
@@ -104,7 +105,8 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 	} else {
 		m.activeUntil = p.Deadline - p.Budget
 	}
-	if m.permit = p; !m.ends() {
+	m.permit = p
+	if !m.ends() {
 		m.overdueAt = timing.Never
 	}
 }
@@ -124,11 +126,11 @@ func (m *StateMachine) Waits(now time.Duration) {
 // Patience returns how long a new connection waits for an app that may accept it already.
 func (m *StateMachine) Patience() time.Duration { return m.maxWait / 10 * 9 }
 
-// Hurry records that a new connection has used up its patience, here or in a standby.
+// Hurry records that a new connection has waited for the time of Patience, here or in a standby.
 func (m *StateMachine) Hurry() { m.hurried = true }
 
-// warms reports whether new connections wait for the probe's initial delay.
-func (m *StateMachine) warms() bool {
+// awaitsInitialDelay reports whether new connections wait for the probe's initial delay.
+func (m *StateMachine) awaitsInitialDelay() bool {
 	return m.permit.Stage == protocol.Serving && !m.hurried && m.permit.WarmAt <= m.began+m.Patience()
 }
 
@@ -160,7 +162,7 @@ func (m *StateMachine) Decide(now time.Duration) Decision {
 			d.Route = Route{Peer, m.holder.IP, m.holder.Term}
 		}
 	// An app may become ready only through a request, so the wait for its probe has a limit.
-	case stage == protocol.Starting && before(m.began+m.Patience()), m.warms() && before(m.permit.WarmAt):
+	case stage == protocol.Starting && before(m.began+m.Patience()), m.awaitsInitialDelay() && before(m.permit.WarmAt):
 		d.Route = Route{StartingApp, m.podIP, m.permit.Term}
 	case stage == protocol.Starting, stage == protocol.Serving:
 		d.Route = Route{App, m.podIP, m.permit.Term}
