@@ -48,7 +48,8 @@ type Client struct {
 // until its health check fails after 45 s.
 func New(host string, cfg *transport.Config) (*Client, error) {
 	base, err := url.Parse(host)
-	if err != nil || base.Host == "" || (base.Scheme != "http" && base.Scheme != "https") {
+	isHTTP := err == nil && (base.Scheme == "http" || base.Scheme == "https")
+	if !isHTTP || base.Host == "" {
 		return nil, fmt.Errorf("API server address %q is invalid: use http://host:port or https://host:port", host)
 	}
 	if cfg.Transport == nil {
@@ -59,7 +60,8 @@ func New(host string, cfg *transport.Config) (*Client, error) {
 	}
 	if cfg.BearerTokenFile != "" {
 		// This source reads the file each minute, and after a refusal. client-go's own
-		// BearerTokenFile omits the second, and so keeps an expired token for up to a minute.
+		// BearerTokenFile does not read it after a refusal, and so keeps an expired token for up to
+		// a minute.
 		token := transport.NewCachedFileTokenSource(cfg.BearerTokenFile)
 		cfg.Wrap(transport.ResettableTokenSourceWrapTransport(token))
 		cfg.BearerTokenFile = ""

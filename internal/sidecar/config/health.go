@@ -51,7 +51,8 @@ func (c *Config) checkHealth(f *settings.Flags) error {
 	var spec probe.Spec
 	if f.Given("app-probe") {
 		var err error
-		if spec, err = probe.ParseSpec(c.appProbe); err != nil {
+		spec, err = probe.ParseSpec(c.appProbe)
+		if err != nil {
 			// The message omits the value, because a header may be a secret.
 			return &settings.Error{Flag: "app-probe", Text: fmt.Sprintf("--app-probe: %v: use %s", err, probe.SpecAllowed)}
 		}

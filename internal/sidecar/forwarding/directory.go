@@ -145,7 +145,8 @@ func (d *directory) receive(now time.Duration, r reply) {
 	}
 }
 
-// remember replaces the list, because an order may still refer to the old one.
+// remember adds a holder to the former holders. It makes a new list, because an order may still
+// refer to the old one.
 func (d *directory) remember(value string) {
 	h, ok := parseHolder(value)
 	if !ok {

@@ -76,7 +76,8 @@ func (f *Forwarder) Ready(term string, delay time.Duration) {
 	f.change(func() { f.permits.Ready(term, boottime.Now()+delay) })
 }
 
-// CommandFailed keeps the forwarder from the app's ports until an app is ready, if this one never was.
+// CommandFailed records that the command has failed. If it was never ready, the forwarder does not
+// listen at the app's ports until the app of some Pod is ready.
 func (f *Forwarder) CommandFailed() { f.change(f.permits.CommandFailed) }
 
 // LeavePorts says whether the forwarder must leave the app's ports to the Pod's other containers.
@@ -152,26 +153,27 @@ func (f *Forwarder) await(ctx context.Context, interval, limit time.Duration, do
 const (
 	// maxLingers bounds Linger, as a multiple of its quiet time.
 	maxLingers = 5
-	// successorGap is how long a standby may have stopped offering without being known as the holder.
+	// successorGap is the longest time from the end of a standby's offer until this Pod knows that
+	// standby as the holder.
 	successorGap = 200 * time.Millisecond
 )
 
 // Linger returns when no connection has arrived or waited for the time quiet. A Service sends
 // connections to a deleted Pod for a while, and its forwarder needs the next holder's address.
 //
-// It returns earlier if no holder is known and expected reports that none is to be expected. The
+// It returns earlier if no holder is known and the function expected returns false. The
 // Pod would then only delay its own replacement.
 func (f *Forwarder) Linger(quiet time.Duration, expected func() bool) {
 	f.change(func() { f.lingers = true })
 	start := boottime.Now()
-	for now, hopeful := start, start; now < hopeful+successorGap; now = boottime.Now() {
+	for now, expectedAt := start, start; now < expectedAt+successorGap; now = boottime.Now() {
 		report, up := f.Report()
 		if !up || now >= min(max(start, report.LastClient)+quiet, start+maxLingers*quiet) {
 			return
 		}
 		time.Sleep(urgentInterval)
 		if f.knowsHolder() || expected() {
-			hopeful = boottime.Now()
+			expectedAt = boottime.Now()
 		}
 	}
 }

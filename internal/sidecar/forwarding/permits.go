@@ -30,7 +30,7 @@ type Permits struct {
 
 	granted      uint64        // the last order with a permit for the connected forwarder
 	grantedUntil time.Duration // the latest deadline that it got; 0 after it has confirmed its stop
-	earlierUntil time.Duration // the same for earlier connections, on which no confirmation can arrive
+	earlierUntil time.Duration // like grantedUntil for earlier connections, on which no confirmation can arrive
 	confirmed    bool          // the connected forwarder has confirmed its stop
 
 	readyTerm string        // the last term in which the app has been ready
@@ -95,7 +95,8 @@ func (p *Permits) Update(now time.Duration, f Facts) Update {
 		holder = protocol.Holder{}
 	}
 	due := p.changed(now, s) || now >= p.orderAt || p.sent.Holder != holder || p.grace != f.Ending.Grace
-	if p.grace = f.Ending.Grace; due {
+	p.grace = f.Ending.Grace
+	if due {
 		p.order(now, s, holder)
 		p.orderAt = now + p.interval
 	}
@@ -106,9 +107,10 @@ func (p *Permits) Update(now time.Duration, f Facts) Update {
 	return u
 }
 
-// Stands reports whether the order of an update may be sent. The candidate may have released the
-// lease before the permit was recorded, or a command may have started before Standby was. From then
-// on neither can happen, so later facts show that.
+// Stands reports whether the order of an update may be sent. Before Update recorded the order, the
+// candidate may have released the lease, or a command may have started although the order says
+// Standby. Neither can happen once the order is recorded, so facts that the caller reads after
+// Update show both cases.
 func (p *Permits) Stands(u Update, later Facts) bool {
 	s := p.state(later)
 	return s.term() == u.Term && s.Active() == u.active && (s.standby || !u.Order.Standby)
@@ -143,8 +145,9 @@ func (p *Permits) CommandFailed() {
 // LeavePorts says whether the forwarder must leave the app's ports to the Pod's other containers.
 func (p *Permits) LeavePorts(leave bool) { p.leftToOthers = leave }
 
-// appPorts lets the forwarder take the ports from a command only if this is its last start in the
-// term: a reload or a restart needs them again. The caller has called endHold.
+// appPorts returns the part of an order about the app's ports. The forwarder may take them from a
+// command only if this is the command's last start in the term: a reload or a restart needs them
+// again. The caller has called endHold.
 func (p *Permits) appPorts(s state) protocol.AppPorts {
 	inLastTerm := func(term string) bool { return term != "" && term == p.lastTerm }
 	ends := !s.Active() || p.stage(s) == protocol.Exiting
@@ -209,7 +212,8 @@ func (p *Permits) stage(s state) protocol.Stage {
 	return protocol.Serving
 }
 
-// changed reports whether the forwarder needs a new permit at once.
+// changed ends a hold whose time has passed, and reports whether the forwarder needs a new permit
+// at once.
 func (p *Permits) changed(now time.Duration, s state) bool {
 	p.endHold(now, s)
 	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s) ||
@@ -234,19 +238,22 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	last, term := p.sent.Permit, s.term()
 	// A longer permit for a silent forwarder would only delay the hand-over.
 	silent := term != "" && term == last.Term && p.report.Order < p.granted
-	if !p.changed(now, s) && silent {
+	changed := p.changed(now, s)
+	if silent && !changed {
 		return p.sent
 	}
 	p.sent = protocol.Order{
 		Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace, AppPorts: p.appPorts(s),
 	}
-	if p.ports.ordered(p.sent, s); term == "" {
+	p.ports.ordered(p.sent, s)
+	if term == "" {
 		return p.sent
 	}
 	permit := protocol.Permit{
 		Term: term, Stage: p.stage(s), Deadline: now + s.ValidFor + p.stopBudget, Budget: max(p.stopBudget, minBudget),
 	}
-	if permit.AppCloses = s.appCloses; term == p.readyTerm {
+	permit.AppCloses = s.appCloses
+	if term == p.readyTerm {
 		permit.WarmAt = p.warmAt
 	}
 	finishing := permit.Stage == protocol.Finishing
@@ -257,7 +264,8 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 		permit.Deadline = min(permit.Deadline, last.Deadline)
 	}
 	// In the stage Finishing no connection opens, so a confirmed stop stays confirmed.
-	if p.sent.Permit = permit; p.connected && (!finishing || !p.confirmed) {
+	p.sent.Permit = permit
+	if p.connected && (!finishing || !p.confirmed) {
 		p.granted, p.grantedUntil, p.confirmed = p.sent.Number, max(p.grantedUntil, permit.Deadline), false
 	}
 	return p.sent
@@ -278,7 +286,8 @@ func (p *Permits) Passing(now time.Duration) bool { return now < max(p.grantedUn
 // Idle reports whether the app has no connection through the forwarder, not even under a permit of
 // the sidecar's previous process.
 func (p *Permits) Idle(now time.Duration) bool {
-	return !p.Passing(now) && p.heard != 0 && !p.report.Passing
+	reportedIdle := p.heard != 0 && !p.report.Passing
+	return reportedIdle && !p.Passing(now)
 }
 
 // Obstacle says why the candidate must leave the lease to others. It is empty if there is no reason.

@@ -109,8 +109,8 @@ func (c *Control) withoutQuery(verb func() error) http.HandlerFunc {
 	}
 }
 
-// withHook handles a verb that announces the Pod's deletion, or one that takes it back. It tells the
-// candidate if the request is from the Pod's own hook.
+// withHook handles a verb that announces the Pod's deletion, or one that takes it back. It reports
+// to the candidate if the request is from the Pod's own hook.
 func (c *Control) withHook(verbs Verbs, verb func() error, deleted bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c.withoutQuery(func() error {
@@ -144,7 +144,8 @@ func parseStepDown(raw string) (time.Duration, error) {
 		case len(values[name]) != 1:
 			return 0, badParameter(name, values[name][1], "it once")
 		}
-		if rest, err = ParseRest(values.Get(name)); err != nil {
+		rest, err = ParseRest(values.Get(name))
+		if err != nil {
 			return 0, badParameter(name, values.Get(name), err.Error())
 		}
 	}

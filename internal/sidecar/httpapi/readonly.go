@@ -13,7 +13,8 @@ import (
 )
 
 // maxWatchers bounds how many event streams and waiting requests the sidecar serves at a time,
-// because each needs a goroutine and buffers. Clients in the Pod have as many places of their own.
+// because each needs a goroutine and buffers. The limit applies separately to clients in the Pod
+// and to all others.
 const maxWatchers = 64
 
 // ReadOnly serves the read-only endpoints.

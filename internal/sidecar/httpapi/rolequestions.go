@@ -33,10 +33,14 @@ func (h *ReadOnly) wasAsked() *bool {
 	return new(h.asked.Load())
 }
 
-// isQuestion reports false for the kubelet's probes, for the Pod's hook, and for requests through
-// the API server's proxy, which every version of the tool uses.
+// isQuestion reports whether a request shows that the app follows its role. It is false for the
+// kubelet's probes, for the Pod's hook, and for requests through the API server's proxy, which
+// every version of the tool uses.
 func isQuestion(r *http.Request) bool {
-	return (slices.Contains(rolePaths, r.URL.Path) || slices.Contains(controlPaths, r.URL.Path)) &&
-		!strings.HasPrefix(r.UserAgent(), "kube-probe/") &&
-		r.Header.Get(sidecarclient.HookHeader) == "" && r.Header.Get("X-Forwarded-Uri") == ""
+	aboutRole := slices.Contains(rolePaths, r.URL.Path) || slices.Contains(controlPaths, r.URL.Path)
+	fromKubelet := strings.HasPrefix(r.UserAgent(), "kube-probe/")
+	fromHook := r.Header.Get(sidecarclient.HookHeader) != ""
+	fromProxy := r.Header.Get("X-Forwarded-Uri") != ""
+	fromOthers := fromKubelet || fromHook || fromProxy
+	return aboutRole && !fromOthers
 }

@@ -20,8 +20,8 @@ const (
 	// up the CPU with which the sidecar renews the lease. The server of Go allows 4 KiB more headers.
 	maxHeaderBytes = 1
 	maxURI         = 1000
-	// maxConnections limits the open connections from loopback, and those from other addresses. With
-	// twice as many, a sidecar uses about 10 MiB more memory than without any.
+	// maxConnections limits the open connections from loopback, and those from other addresses.
+	// With both limits reached, a sidecar uses about 10 MiB more memory than without any.
 	maxConnections = 256
 )
 

@@ -58,7 +58,8 @@ func parseQuery(raw string) (query, error) {
 func (q *query) set(name, value string) (err error) {
 	switch name {
 	case "watch":
-		if q.watch, err = strconv.ParseBool(value); err != nil {
+		q.watch, err = strconv.ParseBool(value)
+		if err != nil {
 			return badParameter(name, value, "true or false")
 		}
 	case "wait":
@@ -213,7 +214,8 @@ func (s *eventStream) comment() {
 
 func (s *eventStream) write(text string) {
 	extendDeadline(s.w, 0)
-	if _, s.err = s.w.Write([]byte(text)); s.err == nil {
+	_, s.err = s.w.Write([]byte(text))
+	if s.err == nil {
 		s.err = s.control.Flush()
 	}
 }

@@ -61,7 +61,8 @@ func (w *Watch) Poll() (p Pod, changed bool) {
 
 func (w *Watch) stat() (files [2]fs.FileInfo, err error) {
 	for i, name := range []string{"annotations", "labels"} {
-		if files[i], err = os.Stat(filepath.Join(w.Dir, name)); err != nil {
+		files[i], err = os.Stat(filepath.Join(w.Dir, name))
+		if err != nil {
 			return files, fmt.Errorf("podinfo: %w", err)
 		}
 	}

@@ -11,13 +11,14 @@ import (
 const (
 	// jobFinalizer stays on the Pod of a Job until the Job has counted it as failed or succeeded.
 	jobFinalizer = "batch.kubernetes.io/job-tracking"
-	// deletionLimit bounds the questions about a deletion: the API server may be away, and a Job with a
-	// podFailurePolicy counts no running Pod.
+	// deletionLimit bounds the time for all requests about a deletion: the API server may be down,
+	// and a Job with a podFailurePolicy counts no running Pod.
 	deletionLimit = 10 * time.Second
-	// countInterval is the wait between two questions. The Job controller needs about a second.
+	// countInterval is the wait between two such requests. The Job controller needs about a second.
 	countInterval = 500 * time.Millisecond
-	// forbiddenTries outlasts an API server that loads its access rules. A missing right stays missing,
-	// and must not delay the end of each Pod for long.
+	// forbiddenTries is how often the sidecar sends a request that is forbidden. A new API server
+	// forbids all requests until it has loaded its access rules. But a right that is really missing
+	// must not delay the end of each Pod for long.
 	forbiddenTries = 4
 )
 

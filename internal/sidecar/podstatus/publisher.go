@@ -105,29 +105,29 @@ func (p *Publisher) Run(ctx context.Context, src Source) {
 		// Get the channels before the state, so that no change in between is missed.
 		updated, changed := p.nextUpdate(), src.Changed()
 		lead := src.Leadership()
-		due, ever := p.due(p.stateOf(lead))
-		if ever && due <= 0 {
+		due, pending := p.due(p.stateOf(lead))
+		if pending && due <= 0 {
 			p.publish(ctx, src, lead)
 			continue
 		}
-		if !ever { // the reason waits until the role is published
-			due, ever = p.reason.due(lead)
+		if !pending { // the reason waits until the role is published
+			due, pending = p.reason.due(lead)
 		}
-		if ever && due <= 0 {
+		if pending && due <= 0 {
 			p.publishReason(ctx, src, lead)
 			continue
 		}
-		sleep(ctx, sleepTime(lead, due, ever), updated, changed)
+		sleep(ctx, sleepTime(lead, due, pending), updated, changed)
 	}
 }
 
 // sleepTime returns the time until the next patch or until time alone ends the term; 0 means no
 // limit.
-func sleepTime(l election.Leadership, due time.Duration, ever bool) time.Duration {
-	if l.Active() && (!ever || l.ValidFor < due) {
+func sleepTime(l election.Leadership, due time.Duration, pending bool) time.Duration {
+	if l.Active() && (!pending || l.ValidFor < due) {
 		return max(l.ValidFor, time.Millisecond)
 	}
-	if ever {
+	if pending {
 		return due
 	}
 	return 0
@@ -251,7 +251,7 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 	}
 	p.recordResult(want, before, cost, answer, err)
 	if err == nil && want.role != before.role {
-		p.reason.published = wording{}
+		p.reason.published = reasonKey{}
 	}
 }
 
@@ -368,7 +368,7 @@ func (p *Publisher) logFailure(want state, err error) {
 }
 
 // due returns how long to wait before the next patch, and false if there is nothing to patch.
-func (p *Publisher) due(want state) (d time.Duration, ever bool) {
+func (p *Publisher) due(want state) (d time.Duration, pending bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.pace.due(want, p.published.agrees(want))

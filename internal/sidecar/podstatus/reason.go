@@ -29,21 +29,22 @@ const (
 	reasonLine = 138
 )
 
-// wording decides whether a reason has changed. It has no digits, because a countdown changes
-// every second. It has the holder, because two holders' names may differ in digits only.
-type wording struct{ holder, words string }
+// reasonKey is the part of a reason that shows whether the reason has changed. It has no digits,
+// because a countdown changes every second. It has the holder, because two holders' names may
+// differ in digits only.
+type reasonKey struct{ holder, words string }
 
-func wordingOf(l election.Leadership) wording {
+func reasonKeyOf(l election.Leadership) reasonKey {
 	if l.Reason == "" {
-		return wording{}
+		return reasonKey{}
 	}
-	return wording{l.Holder, election.WithoutDigits(l.Reason)}
+	return reasonKey{l.Holder, election.WithoutDigits(l.Reason)}
 }
 
 // reason decides when to write the annotation. Only Run uses it.
 type reason struct {
-	current     wording       // of the candidate
-	published   wording       // of the annotation
+	current     reasonKey     // of the candidate
+	published   reasonKey     // of the annotation
 	settled     time.Time     // when current has stayed the same for long enough
 	latest      time.Time     // when to write a reason that keeps changing
 	patience    time.Duration // from the first change to latest
@@ -53,8 +54,8 @@ type reason struct {
 }
 
 // due returns how long to wait before the next write, and false if there is nothing to write.
-func (r *reason) due(l election.Leadership) (d time.Duration, ever bool) {
-	if next := wordingOf(l); next != r.current {
+func (r *reason) due(l election.Leadership) (d time.Duration, pending bool) {
+	if next := reasonKeyOf(l); next != r.current {
 		if r.current == r.published {
 			r.latest = time.Now().Add(r.patience)
 		}

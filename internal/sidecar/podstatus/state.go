@@ -32,12 +32,13 @@ func (p *Publisher) stateOf(l election.Leadership) state {
 type app struct{ readyTerm, standbyReason string }
 
 func (p *Publisher) conditionReason(l election.Leadership) string {
+	heldElsewhere := l.Holder != "" && path.Dir(l.Holder) != path.Dir(l.Identity) // [cluster/]namespace/Pod
 	switch a := cmp.Or(p.app.Load(), &app{}); {
 	case !p.cfg.ReadinessGate && !p.cfg.ProbesCommand:
 		return ""
 	case !l.Active() && a.standbyReason != "":
 		return a.standbyReason
-	case !l.Active() && l.Holder != "" && path.Dir(l.Holder) != path.Dir(l.Identity): // [cluster/]namespace/Pod
+	case !l.Active() && heldElsewhere:
 		return annotations.HeldElsewhere
 	case !l.Active():
 		return "Standby"

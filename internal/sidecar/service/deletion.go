@@ -42,10 +42,10 @@ func (s *sidecar) readDeletion(ctx context.Context) {
 // jobLabel is on each Pod of a Job.
 const jobLabel = "batch.kubernetes.io/job-name"
 
-// outlastCount keeps the deleted Pod of a Job alive until the Job has counted it as failed. Otherwise,
-// an interrupted command that exits at once with code 0 would complete the Job. Call it after the
-// release, so that the next Pod does not wait.
-func (s *sidecar) outlastCount(ctx context.Context) {
+// awaitJobCount keeps the deleted Pod of a Job alive until the Job has counted it as failed.
+// Otherwise, an interrupted command that exits at once with code 0 would complete the Job. Call it
+// after the release, so that the next Pod does not wait.
+func (s *sidecar) awaitJobCount(ctx context.Context) {
 	if s.kubernetes == nil || s.opt.PodinfoDir == "" {
 		return
 	}

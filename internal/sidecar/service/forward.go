@@ -16,7 +16,8 @@ func (s *sidecar) listenForForwarder(ctx context.Context) (err error) {
 		return nil
 	}
 	var lc net.ListenConfig
-	if s.forwarderSocket, err = lc.Listen(ctx, "unix", protocol.Socket(s.opt.ControlListen)); err != nil {
+	s.forwarderSocket, err = lc.Listen(ctx, "unix", protocol.Socket(s.opt.ControlListen))
+	if err != nil {
 		return fmt.Errorf("--forward: %w: choose another --control-listen", err)
 	}
 	s.forwarder = forwarding.New(forwarding.Config{
@@ -40,4 +41,7 @@ func (s *sidecar) forwarding() *standing.Forwarding {
 }
 
 // expectsHolder reports whether another Pod can become active while this one still exists.
-func (s *sidecar) expectsHolder() bool { return !s.opt.ReplacedAfterExit || !s.standing.NoSuccessor() }
+func (s *sidecar) expectsHolder() bool {
+	onlyReplacementIsLeft := s.opt.ReplacedAfterExit && s.standing.NoSuccessor()
+	return !onlyReplacementIsLeft
+}

@@ -55,8 +55,9 @@ func (s *sidecar) newStanding() *standing.Driver {
 	return standing.New(cfg)
 }
 
-// relief returns nil for a Pod that the controller does not know, and so could take for gone. The
-// certificates of the API server's authority tell one cluster from another.
+// relief returns the settings for relieving a holder. It returns nil if the controller does not
+// know this Pod, because the controller could then report the Pod as gone. The certificates of the
+// API server's authority identify the cluster.
 func (s *sidecar) relief() *standing.Relief {
 	if !s.opt.Injected || s.kubernetes == nil {
 		return nil

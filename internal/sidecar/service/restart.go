@@ -24,8 +24,8 @@ type ordersFile struct {
 	Rest   time.Duration `json:"restNs"`
 }
 
-// newRestart returns nil without --restarts-app. A file that fails costs only the orders, so the
-// sidecar continues.
+// newRestart returns nil without --restarts-app. If the sidecar cannot read or write the file, it
+// loses only the orders, so it continues.
 func newRestart(opt *config.Config, log logr.Logger) *election.Restart {
 	switch {
 	case !opt.RestartsApp:

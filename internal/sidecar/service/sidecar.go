@@ -70,10 +70,12 @@ func Run(ctx context.Context, opt *config.Config, build httpapi.Build, stderr *l
 
 func (s *sidecar) listen(ctx context.Context) (err error) {
 	var lc net.ListenConfig
-	if s.status, err = lc.Listen(ctx, "tcp", s.opt.Listen); err != nil {
+	s.status, err = lc.Listen(ctx, "tcp", s.opt.Listen)
+	if err != nil {
 		return fmt.Errorf("--listen %q: %w: choose another address", s.opt.Listen, err)
 	}
-	if s.control, err = httpapi.ListenLoopback(ctx, s.opt.ControlListen); err != nil {
+	s.control, err = httpapi.ListenLoopback(ctx, s.opt.ControlListen)
+	if err != nil {
 		return fmt.Errorf("--control-listen %q: %w: choose another address", s.opt.ControlListen, err)
 	}
 	return nil
@@ -101,7 +103,8 @@ func (s *sidecar) measure(r redlock.Round) {
 
 func (s *sidecar) makeCandidate(context.Context) (err error) {
 	s.app = newApp(s.opt)
-	if s.kubernetes, err = newKubernetes(s.opt, s.log); err != nil {
+	s.kubernetes, err = newKubernetes(s.opt, s.log)
+	if err != nil {
 		return err
 	}
 	tokens, err := newTokens(s.opt)
@@ -126,7 +129,8 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 	if s.forwarder != nil {
 		cfg.Forwarder, s.command.OnStarting, s.command.OnStopping = s.forwarder, s.forwarder.AwaitPorts, s.forwarder.Hold
 	}
-	if s.candidate, err = election.New(s.locker, cfg); err != nil {
+	s.candidate, err = election.New(s.locker, cfg)
+	if err != nil {
 		return &settings.Error{Text: err.Error()}
 	}
 	s.standing = s.newStanding()
@@ -187,7 +191,7 @@ func (s *sidecar) run(ctx context.Context) error {
 	if s.forwarder != nil && err == nil {
 		s.forwarder.Linger(s.opt.ForwardLinger, s.expectsHolder)
 	}
-	s.outlastCount(helperCtx)
+	s.awaitJobCount(helperCtx)
 	end()
 	helpers.Wait()
 	s.close()

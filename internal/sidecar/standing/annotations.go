@@ -17,7 +17,7 @@ type orders struct {
 	stripped                 bool // the Pod has started without the webhook's label or annotation
 	copy, paused, lockPaused bool
 	conflict                 bool   // another Pod of the lock has other Redis nodes
-	priority, limit          int    // the user's, and the controller's
+	priority, limit          int    // the user's priority, and the controller's limit for it
 	stepDown, turn           string // each new value counts once
 	unready                  string // the containers that the kubelet calls unready
 	othersUnready            bool   // one of them is not the app's
@@ -36,7 +36,8 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	if !o.known {
 		o.known, o.stripped = true, cfg.Injected && (p.Labels[annotations.Injected] == "" || a[annotations.Status] == "")
 	}
-	if o.relieve = a[annotations.Relieve]; !maps.Equal(a, o.last) {
+	o.relieve = a[annotations.Relieve]
+	if !maps.Equal(a, o.last) {
 		o.changes, o.last = o.changes+1, maps.Clone(a)
 	}
 	o.copy = a[annotations.Copy] != annotations.CopyContend && (o.stripped || a[annotations.Copy] != "")
@@ -49,7 +50,8 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	default:
 		warn(ignored, annotations.Paused, `want "true" or "false"`)
 	}
-	if o.limit = 0; a[annotations.Lowered] != "" { // an old controller removes only this reason
+	o.limit = 0
+	if a[annotations.Lowered] != "" { // an old controller removes only this reason
 		o.limit, _ = strconv.Atoi(a[annotations.PriorityLimit])
 	}
 	n, err := strconv.Atoi(cmp.Or(a[annotations.Priority], strconv.Itoa(cfg.Priority)))

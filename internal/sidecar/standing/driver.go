@@ -84,7 +84,7 @@ type Driver struct {
 	appStart      time.Time        // zero while the app does not run
 	health        *workload.Health // nil while nothing checks the app
 	stopCheck     func()
-	verdicts      int // of the required probe, at the last step
+	verdicts      int // Config.Required.Verdicts at the last step
 	readyTerm     string
 	standbyReason string
 	unreadyAt     time.Time // the last step-down for a ready standby
@@ -142,7 +142,7 @@ func (d *Driver) Step(ctx context.Context) {
 	f := facts{
 		pod: d.pod, holder: l.Holder, otherHolder: l.Holder != "" && l.Holder != l.Identity,
 		contends: l.State == election.StateHeldByOther || l.State == election.StateContending, others: d.offers.others(now),
-		leaves: l.Ending.Deleted() || l.State == election.StateShuttingDown, relief: d.reliefs.offered(now),
+		podEnds: l.Ending.Deleted() || l.State == election.StateShuttingDown, relief: d.reliefs.offered(now),
 	}
 	if l.Active() {
 		f.term, f.retired, f.others = l.Term, l.Ending.Deleted(), max(f.others, d.fallbacks.others(now))
@@ -150,8 +150,8 @@ func (d *Driver) Step(ctx context.Context) {
 	why := d.observeApp(ctx, &f)
 	s := d.stateMachine.decide(now, f)
 	d.offers.offer(now, s.offer)
-	d.noSuccessor.Store(f.leaves && f.others == noOffer)
-	d.offers.hurry = f.leaves
+	d.noSuccessor.Store(f.podEnds && f.others == noOffer)
+	d.offers.hurry = f.podEnds
 	d.offers.ask(now, s.ask)
 	d.fallbacks.offer(now, s.fallback)
 	d.fallbacks.ask(now, s.ask && l.Active())
@@ -171,10 +171,11 @@ func (d *Driver) readPod() {
 	}
 }
 
-// apply passes the decisions that last to the candidate, if they have changed.
+// apply passes each changed decision to the candidate, except a step-down: see endTerm.
 func (d *Driver) apply(s standing) {
 	c, before := d.cfg.Candidate, d.applied
-	if d.applied = s; s.rank != before.rank {
+	d.applied = s
+	if s.rank != before.rank {
 		d.cfg.Log.Info("priority changed", "from", before.rank, "to", s.rank)
 		c.SetPriority(s.rank)
 		c.LimitPriority(s.rank) // only a limit goes below the lowest priority
@@ -242,7 +243,7 @@ func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	}
 	if d.cfg.Required != nil { // the app may have recovered already, because it no longer leads
 		verdicts := d.cfg.Required.Verdicts()
-		f.blocked, d.verdicts = why != "" || verdicts != d.verdicts, verdicts
+		f.requiredFailed, d.verdicts = why != "" || verdicts != d.verdicts, verdicts
 	}
 	if command {
 		why = d.observeCommand(ctx, f.term, why)
@@ -265,7 +266,8 @@ func (d *Driver) watchApp(ctx context.Context, runs bool) {
 	if !runs {
 		return
 	}
-	if d.appStart = time.Now(); d.cfg.Check == nil {
+	d.appStart = time.Now()
+	if d.cfg.Check == nil {
 		return
 	}
 	health := workload.NewHealth(workload.HealthConfig{Check: d.cfg.Check}.WithProbe(*d.cfg.Probe))

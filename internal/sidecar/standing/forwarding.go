@@ -14,24 +14,31 @@ type Forwarding struct {
 	LeavePorts func(leave bool)
 }
 
-// advise lets each standby offer, also one without a probe, and lets a Pod that leaves ask for offers.
+// advise changes the advice for a Pod with a forwarder. A standby offers to take over even if its
+// app has no readiness probe. A Pod that is about to end asks whether a standby offers that.
 func (fw *Forwarding) advise(a advice, f facts, ranked bool) advice {
 	if fw != nil {
-		a.offer, a.ask = a.offer || f.contends && !ranked, a.ask || f.leaves
+		a.offer, a.ask = a.offer || f.contends && !ranked, a.ask || f.podEnds
 	}
 	return a
 }
 
 func (fw *Forwarding) stepsDown(f facts) bool {
-	return fw != nil && fw.StepsDown && f.retired && f.term != "" && (!fw.WhenReady || f.others == offered)
+	if fw == nil {
+		return false
+	}
+	retiredHolder := f.retired && f.term != ""
+	awaitsStandby := fw.WhenReady && f.others != offered
+	return fw.StepsDown && retiredHolder && !awaitsStandby
 }
 
 // NoSuccessor reports whether the nodes know no standby that offers to take over. Any goroutine may
-// call it. It needs Config.Forwarding, and is false until the candidate leaves.
+// call it. It needs Config.Forwarding, and is false until the Pod is about to end.
 func (d *Driver) NoSuccessor() bool { return d.noSuccessor.Load() }
 
-// reportReady prefers the sidecar's own check: the kubelet's probes may begin late, and clients wait.
-// whyUnready is the result of the probes that a command must pass.
+// reportReady calls Forwarding.OnReady once in each term, when the app is ready. It prefers the
+// sidecar's own check, because the kubelet's probes may begin late, and clients wait. whyUnready is
+// the result of the probes that a command must pass.
 func (d *Driver) reportReady(f facts, whyUnready string) {
 	if d.cfg.Forwarding == nil || f.term == "" || f.term == d.servingTerm {
 		return

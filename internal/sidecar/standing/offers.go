@@ -8,13 +8,14 @@ import (
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
-// These follow the prefix and the lock's name in the key of an offer. Only a holder reads fallbacks.
+// These follow the prefix and the lock's name in the key of an offer. A fallback is the offer of a
+// standby whose command was unready in an earlier term. Only a holder reads fallbacks.
 const (
 	offerSuffix    = ":offer:ready"
 	fallbackSuffix = ":offer:fallback"
 )
 
-// longestInterval bounds the time between two offers, and between two questions.
+// longestInterval bounds the time between two writes of an offer, and between two reads.
 const longestInterval = 2 * time.Second
 
 // offerState says whether another candidate offers to take over. The larger of two states
@@ -45,7 +46,7 @@ type offers struct {
 	state   offerState
 }
 
-// round has the replies of the nodes to one question.
+// round has the replies of the nodes to one read of the offer.
 type round struct {
 	replies atomic.Int32
 	offered atomic.Bool

@@ -3,7 +3,8 @@ package standing
 import "time"
 
 const (
-	// usualStart is how long the other containers of a new Pod may be unready without a suspicion.
+	// usualStart is how long the other containers of a new Pod may be unready before the forwarder
+	// leaves the ports to them.
 	usualStart = 15 * time.Second
 	// headStart is how long a container that has failed again gets to listen first. It doubles with each
 	// further failure, up to maxHeadStart.
@@ -16,8 +17,9 @@ const (
 // (rule 27 of docs/architecture.md). A manifest may list a port on the app although a proxy beside it
 // listens there, and that proxy fails for as long as the forwarder has the port.
 //
-// Leaving costs no client while a container is unready, because Services then leave the Pod out. The
-// head start afterwards does, so the usual start of a Pod gets none.
+// While a container is unready, no client needs the ports, because Services send none to the Pod.
+// During the head start that follows, the Pod refuses clients. So the usual start of a Pod gets no
+// head start.
 type otherContainers struct {
 	unready bool
 	since   time.Duration // the last change of unready

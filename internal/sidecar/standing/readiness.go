@@ -9,15 +9,15 @@ const (
 	// offerGap is how long an offer may be missing although a standby is ready. All standbys share
 	// its key: after a withdrawal, the next one needs an interval to write it, and a reader another.
 	offerGap = 2*longestInterval + time.Second
-	// patience is how long an unready holder keeps the role if a hand-over is unlikely to help. It
-	// doubles with each hand-over, up to maxDoublings times.
-	patience     = 5 * time.Minute
+	// unreadyWait is how long an unready holder keeps the role if a hand-over is unlikely to help.
+	// It doubles with each hand-over, up to maxDoublings times.
+	unreadyWait  = 5 * time.Minute
 	maxDoublings = 8
 )
 
 // app describes the app and its probe.
 type app struct {
-	ranked   bool          // its readiness counts
+	ranked   bool          // its readiness decides which candidate is next
 	command  bool          // it runs only while the candidate is active
 	required bool          // the candidate ends its term by itself if the app fails the probe
 	probed   bool          // the sidecar runs the probe itself
@@ -28,11 +28,11 @@ type app struct {
 // advice is what follows from the readiness of the app.
 type advice struct {
 	offer    bool // offer to take over
-	fallback bool // the same, but the command was unready at the end of an earlier term
+	fallback bool // offer as a last resort: the command was unready at the end of an earlier term
 	ask      bool // find out whether another candidate offers
 	yield    bool // contend after all candidates that do not yield
 	handOver bool // step down now
-	tolerate bool // a required probe only ranks, because the role would circle
+	tolerate bool // keep the term although a required probe fails, or the role would move from Pod to Pod
 }
 
 // progress says how far the app has come in this term.
@@ -49,8 +49,8 @@ type succession uint8
 
 const (
 	unmoved     succession = iota // no other candidate has held the lease
-	failedProbe                   // the same, and a required probe has ended the term
-	handingOver                   // the same, and the candidate has stepped down for a ready standby
+	failedProbe                   // like unmoved, and a required probe has ended the term
+	handingOver                   // like unmoved, and the candidate has stepped down for a ready standby
 	moved                         // another candidate has held the lease
 )
 
@@ -67,7 +67,7 @@ type readiness struct {
 	progress   progress
 	succession succession
 	handOvers  int           // since the app last worked as the holder
-	staleUntil time.Duration // until then, "ready" may stem from the last term
+	staleUntil time.Duration // until then, "ready" may be a result from the last term
 	keepUntil  time.Duration // see catchUp
 	yieldUntil time.Duration // see offerGap
 }
@@ -79,12 +79,14 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 	case !r.ranked:
 	case f.term != "":
 		a.tolerate = r.required && r.handOvers > 0
-		a.ask = !f.ready && !f.retired && (!f.blocked || a.tolerate) && now >= r.since+r.wait()
+		endsAnyway := f.retired || f.requiredFailed && !a.tolerate
+		a.ask = !f.ready && !endsAnyway && now >= r.since+r.wait()
 		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
 	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
 		a.ask, a.yield = true, readyStandby
 	case f.contends:
-		available := f.ready && !f.failing && r.succession != handingOver && now >= r.staleUntil
+		passes := f.ready && !f.failing && now >= r.staleUntil
+		available := passes && r.succession != handingOver
 		// A standby's command does not run, so only its last term shows whether it works.
 		failed := r.command && r.handOvers > 0
 		a.offer, a.fallback, a.ask = available && !failed, available && failed, !f.ready || failed
@@ -98,12 +100,13 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 }
 
 // wait returns how long an unready holder keeps the role. If its app has not worked since the last
-// hand-over, all Pods may have the same problem, and the role would circle.
+// hand-over, all Pods may have the same problem, and the role would move from Pod to Pod without
+// end.
 func (r *readiness) wait() time.Duration {
 	if r.progress != starting && r.handOvers == 0 {
 		return 0
 	}
-	return r.startup + patience<<min(r.handOvers, maxDoublings)
+	return r.startup + unreadyWait<<min(r.handOvers, maxDoublings)
 }
 
 func (r *readiness) record(now time.Duration, f facts) {
@@ -113,7 +116,7 @@ func (r *readiness) record(now time.Duration, f facts) {
 	switch f.term {
 	case r.last.term:
 	case "":
-		r.endTerm(now, f.blocked || r.last.blocked)
+		r.endTerm(now, f.requiredFailed || r.last.requiredFailed)
 	default:
 		r.beginTerm(f.ready)
 	}
@@ -145,7 +148,8 @@ func (r *readiness) beginTerm(ready bool) {
 	case r.required && (r.succession == unmoved || r.succession == failedProbe):
 		r.handOvers = 0
 	}
-	if r.progress, r.succession = started, unmoved; r.command {
+	r.progress, r.succession = started, unmoved
+	if r.command {
 		r.progress = starting
 	}
 }
@@ -155,7 +159,8 @@ func (r *readiness) endTerm(now time.Duration, blocked bool) {
 	case !blocked && !r.command: // some apps are ready only while they lead
 		r.staleUntil = now + r.lag
 	case blocked && r.succession != handingOver:
-		if r.succession = failedProbe; r.progress != worked {
+		r.succession = failedProbe
+		if r.progress != worked {
 			r.handOvers++
 		}
 	}

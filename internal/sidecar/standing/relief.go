@@ -12,16 +12,18 @@ import (
 const (
 	// reliefSuffix and a hash follow the lock's name in the key of an offer to relieve a holder.
 	reliefSuffix = ":offer:relief:"
-	// reliefInterval is how often a holder looks for that offer.
+	// reliefInterval is how often a holder reads that offer.
 	reliefInterval = 5 * time.Second
-	// reliefAfter is how old its term is when it first looks. By then, an offer has ended that was
-	// meant for an earlier term, or for an earlier Pod of this name.
+	// reliefAfter is how long after the start of its term a holder first reads that offer. By then,
+	// any offer for an earlier term, or for an earlier Pod of this name, has expired.
 	reliefAfter = 10 * time.Second
-	// clusterInterval is how often the cluster's mark is read. It changes with the certificates.
+	// clusterInterval is how often the sidecar calls Relief.Cluster, whose result changes with the
+	// cluster's certificates.
 	clusterInterval = time.Minute
 )
 
-// Relief has the settings of a Pod that takes part in the relief of holders.
+// Relief has the settings of a Pod that can relieve a holder: it takes over from a holder that
+// Kubernetes has given up.
 type Relief struct {
 	// Cluster returns bytes that all Pods of this Kubernetes cluster have in common, and no others.
 	// A Pod in another cluster may have the holder's name.
@@ -40,7 +42,7 @@ type relief struct {
 	term     string
 	since    time.Duration // the start of the term
 	relieved bool
-	changes  int // of the Pod, when the candidate was relieved
+	changes  int // orders.changes when the candidate was relieved
 }
 
 // reliefAdvice is what follows from the rules of [relief].
@@ -62,8 +64,9 @@ func (r *relief) advise(now time.Duration, f facts) (a reliefAdvice) {
 	}
 	r.relieved = r.relieved && r.changes == f.pod.changes
 	a.yield = r.relieved
-	a.relieve = f.pod.relieve != "" && f.pod.relieve == path.Base(f.holder) &&
-		f.contends && f.ready && !f.failing && !r.relieved
+	holderGivenUp := f.pod.relieve != "" && f.pod.relieve == path.Base(f.holder)
+	readyStandby := f.contends && f.ready && !f.failing
+	a.relieve = holderGivenUp && readyStandby && !r.relieved
 	return a
 }
 

@@ -16,18 +16,18 @@ import (
 
 // facts are the input of one decision.
 type facts struct {
-	pod         orders
-	term        string // empty unless the candidate is active
-	holder      string // the identity of the holder; empty without one
-	otherHolder bool
-	contends    bool // a standby that could acquire the lease
-	retired     bool // the app shuts down: it may fail its probe and still act
-	leaves      bool // the Pod is about to end
-	ready       bool
-	blocked     bool // a required probe has called the app unhealthy since the last decision
-	failing     bool // the last check failed, even if the app still counts as ready
-	others      offerState
-	relief      offerState // the offer to relieve this candidate
+	pod            orders
+	term           string // empty unless the candidate is active
+	holder         string // the identity of the holder; empty without one
+	otherHolder    bool
+	contends       bool // a standby that could acquire the lease
+	retired        bool // the app shuts down: it may fail its probe and still act
+	podEnds        bool // the Pod is about to end
+	ready          bool
+	requiredFailed bool // a required probe has called the app unhealthy since the last decision
+	failing        bool // the last check failed, even if the app still counts as ready
+	others         offerState
+	relief         offerState // the offer to relieve this candidate
 }
 
 // standing is one decision.
@@ -60,13 +60,14 @@ type end uint8
 const (
 	endNone    end = iota
 	endPlanned     // a command gets its grace period
-	endRetired     // the same, because the Pod is being deleted
-	endGivenUp     // the same, because Kubernetes has given the Pod up
+	endRetired     // like endPlanned, because the Pod is being deleted
+	endGivenUp     // like endPlanned, because Kubernetes has given the Pod up
 	endFailed      // the controller has seen a failure: the app gets only the stop budget
-	endUnready     // the same, but the sidecar has seen it
+	endUnready     // like endFailed, but the sidecar has seen the failure
 )
 
-// preferenceLasts ends a preference whose annotation stays, because podlease step-down was killed.
+// preferenceLasts limits how long the choice of podlease step-down --to applies. Its annotation
+// stays on the Pod if that command is killed.
 const preferenceLasts = 2 * time.Minute
 
 // stateMachine decides for one candidate. It is a plain value without a goroutine or a clock.
@@ -80,7 +81,7 @@ type stateMachine struct {
 	preferUntil time.Duration // the end of the preference from podlease step-down --to
 }
 
-// decide answers three questions. In each table, the first row that applies counts.
+// decide answers three questions, each with one switch.
 func (m *stateMachine) decide(now time.Duration, f facts) (s standing) {
 	asked, place := m.record(now, f)
 	s.advice = m.forwarding.advise(m.readiness.advise(now, f), f, m.readiness.ranked)
@@ -135,7 +136,8 @@ func (m *stateMachine) record(now time.Duration, f facts) (asked bool, place str
 	case f.holder != "" && f.holder != m.last.holder: // the former holder has stopped
 		m.preferUntil = min(m.preferUntil, now+preferenceLasts)
 	}
-	if m.last = f; now < m.preferUntil {
+	m.last = f
+	if now < m.preferUntil {
 		place, _, _ = strings.Cut(f.pod.turn, " ")
 	}
 	return before.known && f.pod.stepDown != "" && f.pod.stepDown != before.stepDown, place

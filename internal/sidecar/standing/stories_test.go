@@ -75,7 +75,7 @@ func (s *story) command(name string, args []string) (known bool) {
 		}
 	case "app":
 		f.ready, f.failing = !has("unready"), !has("ready")
-		f.blocked = s.stateMachine.readiness.required && !f.ready
+		f.requiredFailed = s.stateMachine.readiness.required && !f.ready
 	case "offer":
 		if s.offer = noOffer; has("yes") {
 			s.offer = offered
@@ -93,7 +93,7 @@ func (s *story) command(name string, args []string) (known bool) {
 			s.note("%s: %s", key, message)
 		})
 	case "retire":
-		f.retired, f.leaves, f.contends = true, true, false
+		f.retired, f.podEnds, f.contends = true, true, false
 	case "run":
 		length, err := time.ParseDuration(args[0])
 		for end := s.now + length; s.now < end; s.step() {

@@ -98,7 +98,7 @@ func (h *Health) Healthy() (healthy bool, why string) {
 	return h.reason == "", h.reason
 }
 
-// Tolerate sets whether an unhealthy app may act all the same, as long as it listens.
+// Tolerate sets whether an unhealthy app may still act, as long as it listens.
 func (h *Health) Tolerate(tolerated bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -182,7 +182,8 @@ func (h *Health) record(began time.Time, err error) {
 	}
 	lasted := began.Sub(h.since)
 	if err == nil {
-		if h.failed = 0; lasted >= h.cfg.PassFor {
+		h.failed = 0
+		if lasted >= h.cfg.PassFor {
 			h.reason = ""
 		}
 		return

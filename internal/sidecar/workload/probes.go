@@ -19,13 +19,13 @@ const HurryFor = 10 * time.Second
 // not show whether they pass, because podlease exec probe always succeeds on a standby.
 type Probes struct {
 	leadership func() election.Leadership
-	lives      func() bool // a process of the command
+	lives      func() bool // reports whether a process of the command lives
 	listed     bool
 	checks     sync.WaitGroup
 
 	mu      sync.Mutex
 	term    string    // empty unless the candidate is active
-	began   time.Time // the term
+	began   time.Time // when the term began
 	ranAt   time.Time // the last time at which the command may have run
 	entries []entry
 }
@@ -74,8 +74,8 @@ func NewProbes(
 	return p
 }
 
-// follow forgets the results when a term begins or ends. It needs the mutex.
-func (p *Probes) follow() {
+// followTerm forgets the results when a term begins or ends. It needs the mutex.
+func (p *Probes) followTerm() {
 	l := p.leadership()
 	if p.term != "" || p.lives() {
 		p.ranAt = time.Now()
@@ -96,7 +96,8 @@ func (p *Probes) follow() {
 func (p *Probes) Report(r probe.Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.follow(); (p.term == "") != (r.Age == 0) || r.Age > time.Since(p.began) {
+	p.followTerm()
+	if (p.term == "") != (r.Age == 0) || r.Age > time.Since(p.began) {
 		return
 	}
 	for i := range p.entries {
@@ -106,7 +107,8 @@ func (p *Probes) Report(r probe.Result) {
 	}
 }
 
-// record needs the mutex. In a term, a probe that has passed stays so: the kubelet judges it from then on.
+// record stores one result. It needs the mutex. Once a probe has passed in a term, it counts as
+// passed, because the kubelet judges it from then on.
 func (p *Probes) record(e *entry, succeeds bool) {
 	now := time.Now()
 	if p.term != "" && now.Sub(p.began) < e.InitialDelay() {
@@ -131,7 +133,7 @@ func (p *Probes) record(e *entry, succeeds bool) {
 func (p *Probes) Started(container string, kind probe.Kind) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.follow()
+	p.followTerm()
 	return p.term != "" && slices.ContainsFunc(p.entries, func(e entry) bool {
 		return e.Container == container && e.Kind == kind && e.passed
 	})
@@ -142,7 +144,7 @@ func (p *Probes) Started(container string, kind probe.Kind) bool {
 func (p *Probes) Verdict(ctx context.Context, term string) (v Verdict) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.follow()
+	p.followTerm()
 	v.Passed = term != "" && term == p.term
 	for i := range p.entries {
 		switch e := &p.entries[i]; {
@@ -165,7 +167,8 @@ func (p *Probes) beginCheck(ctx context.Context, e *entry) {
 	if e.check == nil || e.checking || age < 0 || time.Now().Before(e.checkAt) {
 		return
 	}
-	if e.checking, e.checkAt = true, time.Now().Add(hurryInterval); age > HurryFor {
+	e.checking, e.checkAt = true, time.Now().Add(hurryInterval)
+	if age > HurryFor {
 		e.checkAt = time.Now().Add(DefaultInterval)
 	}
 	p.checks.Go(func() {
@@ -174,7 +177,8 @@ func (p *Probes) beginCheck(ctx context.Context, e *entry) {
 		err := e.check(ctx)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.follow(); p.began.Equal(began) {
+		p.followTerm()
+		if p.began.Equal(began) {
 			e.checking = false
 			p.record(e, err == nil)
 		}
