@@ -17,7 +17,7 @@ import (
 type connection struct {
 	raw        net.Conn // below TLS
 	stream     net.Conn // carries the Redis protocol
-	unresolved error    // see dialServer
+	unresolved error    // the error of the DNS, if dialServer has used the last known address
 }
 
 func (l *connection) close() { _ = l.raw.Close() }
@@ -28,7 +28,7 @@ func (l *connection) close() { _ = l.raw.Close() }
 type client struct {
 	*redis.Client
 	conn     *lentConn
-	padded   bool // the credentials have a second form, see Node.credentials
+	padded   bool // the credentials have white space or a byte order mark: see Node.credentials
 	loggedIn atomic.Bool
 }
 

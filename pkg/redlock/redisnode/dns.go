@@ -11,8 +11,9 @@ type knownServer struct{ endpoint, serverID string }
 
 // dialServer connects to the address of the node. If the DNS does not resolve the name, it connects
 // to the server of the last connection, so that an outage of the DNS costs no lease. Another server
-// may have that address now. So unresolved is the error of the DNS then, and the caller must
-// compare the run_id, except for a subscription: a wrong notice only starts an attempt.
+// may have that address now. So dialServer then returns the error of the DNS as unresolved, and the
+// caller must compare the run_id. A subscription need not, because a wrong notice only starts an
+// attempt.
 func (n *Node) dialServer(ctx context.Context) (conn net.Conn, unresolved, err error) {
 	known := n.known.Load()
 	if known == nil {

@@ -33,11 +33,12 @@ func (n *Node) Fitness() (reason string, known bool) {
 
 // parseEligibility reads the sections server, replication and memory of INFO. Each may be empty.
 func parseEligibility(server, replication, memory string) eligibility {
-	e := eligibility{known: server != "" || replication != "" || memory != ""}
+	e := eligibility{known: cmp.Or(server, replication, memory) != ""}
 	e.replicated = cmp.Or(infoField(replication, "connected_slaves"), "0") != "0"
 	mode := cmp.Or(infoField(server, "redis_mode"), infoField(server, "server_mode")) // Redis, Valkey
 	master := infoField(replication, "master_host") + ":" + infoField(replication, "master_port")
-	if e = e.withRole(mode, infoField(replication, "role"), master); e.reason != "" {
+	e = e.withRole(mode, infoField(replication, "role"), master)
+	if e.reason != "" {
 		return e
 	}
 	if off := infoField(replication, "second_repl_offset"); off != "" && !strings.HasPrefix(off, "-") {
@@ -46,7 +47,10 @@ func parseEligibility(server, replication, memory string) eligibility {
 				"It counts again when it has had no replica for repl-backlog-ttl")
 	}
 	policy := infoField(memory, "maxmemory_policy")
-	if limit := infoField(memory, "maxmemory"); limit != "" && limit != "0" && policy != "" && policy != "noeviction" {
+	limit := infoField(memory, "maxmemory")
+	hasLimit := limit != "" && limit != "0"
+	evicts := policy != "" && policy != "noeviction"
+	if hasLimit && evicts {
 		return e.ineligible("may evict locks: maxmemory "+limit+" with maxmemory-policy "+policy,
 			"set maxmemory-policy noeviction")
 	}

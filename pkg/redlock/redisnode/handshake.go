@@ -65,7 +65,8 @@ type pipeline struct {
 // exchange sends the commands. It tolerates only that a command is unavailable.
 func (p pipeline) exchange(ctx context.Context) error {
 	commands, err := p.Exec(ctx)
-	if err != nil && (!isReply(err) || !p.client.loggedIn.Load()) {
+	refusedAfterLogin := isReply(err) && p.client.loggedIn.Load()
+	if err != nil && !refusedAfterLogin {
 		return err
 	}
 	for _, command := range commands {
@@ -77,7 +78,7 @@ func (p pipeline) exchange(ctx context.Context) error {
 }
 
 // unavailable reports whether the server does not offer a command to this user. Other errors, such
-// as BUSY, pass: the node must ask again, and not go on without the answer.
+// as BUSY, are temporary: the node must ask again, and not go on without the answer.
 func unavailable(err error) bool {
 	if !isReply(err) {
 		return false

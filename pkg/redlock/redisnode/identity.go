@@ -23,8 +23,9 @@ func (w *serverWatch) see(serverID string) time.Duration {
 // identity returns the ServerID of the server that answered the handshake.
 func (s *session) identity() string { return cmp.Or(s.runID, s.connectionID) }
 
-// keepAliveAfter is how long a connection stays unused if it is the server's identity. A new one
-// would begin a new quarantine, and the shortest timeout of Redis closes it after a second.
+// keepAliveAfter is how long a connection may stay idle if the server refuses INFO. The connection
+// then identifies the server, so a new one would begin a new quarantine. With its shortest timeout,
+// Redis closes an idle connection after a second.
 const keepAliveAfter = 900 * time.Millisecond
 
 // keepAlive sends a PING if the connection is unused, and sets the timer for the next one.

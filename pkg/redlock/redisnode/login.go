@@ -11,7 +11,7 @@ import (
 
 // credentials returns the user and the password for a connection. A byte order mark or a blank
 // line usually comes from an editor, but may belong to the password. Only the server knows, so
-// the node uses one form until the server refuses it.
+// the node uses one form until the server refuses it. padded says that the two forms differ.
 func (n *Node) credentials(ctx context.Context) (user, password string, padded bool, err error) {
 	if n.cfg.Credentials == nil {
 		return n.cfg.Username, "", false, nil

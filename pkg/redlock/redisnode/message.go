@@ -167,10 +167,10 @@ func (s *session) replyDeadline(timeout time.Duration) (latest time.Time) {
 	return latest
 }
 
-// handleNoScript handles a reply while messages wait that found no script on the server. It
-// keeps m if m found none either. It returns the waiting messages that must fail: a request
-// must not run after a later one for the same lock. The later one can overtake it if another
-// client loads the script in between.
+// handleNoScript keeps m to send it again if the server has replied that it lacks the script. After
+// any other reply, it returns the kept messages for the same lock as m. They must fail, because a
+// request must not run after a later one for the same lock. The later one can overtake it if
+// another client loads the script in between.
 func (s *session) handleNoScript(m message, err error) (kept bool, overtaken []message) {
 	if lacksScript(err) && !m.withSource && m.onReply == nil {
 		s.resends = append(s.resends, m)

@@ -161,7 +161,8 @@ func (n *Node) logNoPublish(reason string) {
 // connection may help: the server's role changed, the name belongs to another server now, or
 // the credentials changed.
 func (n *Node) logRefusal(failed *redlock.NodeError, err error) error {
-	if !isReply(err) && !notExecuted(err) && !errors.Is(err, errUnexpectedReply) {
+	answered := isReply(err) || notExecuted(err) || errors.Is(err, errUnexpectedReply)
+	if !answered {
 		return nil // the connection broke
 	}
 	if failed.Kind != n.loggedRefusal {

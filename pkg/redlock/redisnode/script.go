@@ -166,8 +166,8 @@ func (s *session) needsIdentity(req *redlock.Request, eval bool) bool {
 	return s.serverID == "" || req.Unseen || eval
 }
 
-// mayGrant reports whether the server may set an absent key. It knows only that of a known
-// run_id.
+// mayGrant reports whether the server may set an absent key. With a quarantine, the result is false
+// unless the session knows the server's run_id.
 func (s *session) mayGrant(req *redlock.Request) bool {
 	return req.Quarantine == 0 || s.serverID != "" && req.MatureServerID == s.serverID
 }
@@ -187,9 +187,9 @@ func (r *scriptError) Error() string { return fmt.Sprintf("key %q: %s", r.key, r
 
 var errUnexpectedReply = errors.New("the reply does not come from the lock script")
 
-// decode reads a script's reply: {outcome, time, counter, owner, PTTL, identity}. The last field
-// is optional. The last three are, unless another token holds the key. run.lua puts the record of
-// the run before the outcome.
+// decode reads a script's reply: {outcome, time, counter, owner, PTTL, identity}. The identity
+// is optional. The owner and the PTTL are optional too, unless another token holds the key. run.lua
+// puts the record of the run before the outcome.
 func decode(v any) (redlock.Reply, error) {
 	list, ok := v.([]any)
 	record := ""

@@ -106,7 +106,7 @@ type session struct {
 	inFlight     int       // their size in bytes
 	lastSent     time.Time
 	readDeadline time.Time // zero if none is set
-	resends      []message // met a server without the script
+	resends      []message // to be sent again, because the server lacked the script
 	sendSource   bool      // the next request carries the source of the script
 	answered     bool      // the server has answered a request
 	broken       error     // why the connection is useless
@@ -136,7 +136,8 @@ func (n *Node) newSession() (*session, error) {
 		s.close()
 		return nil, err
 	}
-	if s.rawConn = rawConn(l.raw); s.rawConn == nil {
+	s.rawConn = rawConn(l.raw)
+	if s.rawConn == nil {
 		s.writeTimeout = n.cfg.NodeTimeout
 	}
 	s.connectedAt = time.Now()

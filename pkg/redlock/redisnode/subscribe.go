@@ -78,7 +78,7 @@ type listener struct {
 	n    *Node
 	stop context.CancelFunc
 
-	// Guarded by the node's listening.
+	// The mutex Node.listening guards these.
 	subscribers map[string][]*subscriber // by channel
 	conn        *pubSub                  // nil without a connection
 }
@@ -110,7 +110,8 @@ func (n *Node) leave(s *subscriber) {
 	defer n.listening.Unlock()
 	l := n.listener
 	rest := slices.DeleteFunc(l.subscribers[s.channel], func(o *subscriber) bool { return o == s })
-	if l.subscribers[s.channel] = rest; len(rest) > 0 {
+	l.subscribers[s.channel] = rest
+	if len(rest) > 0 {
 		return
 	}
 	delete(l.subscribers, s.channel)
