@@ -51,7 +51,8 @@ func Open(addresses []string, opt redlock.Options) (*redlock.Locker, error) {
 func OpenClients[C redis.UniversalClient](clients []C, opt redlock.Options) (*redlock.Locker, error) {
 	configs := make([]redisnode.Config, len(clients))
 	for i, client := range clients {
-		if configs[i].Client = client; configs[i].Client == nil {
+		configs[i].Client = client
+		if configs[i].Client == nil {
 			return nil, fmt.Errorf("redislock: clients[%d] is nil: use a client of redis.NewClient", i)
 		}
 	}
@@ -61,10 +62,12 @@ func OpenClients[C redis.UniversalClient](clients []C, opt redlock.Options) (*re
 // OpenNodes is [Open] for servers that need more than an address, such as a password or a
 // certificate. A node without a NodeTimeout gets the one of the Locker.
 func OpenNodes(configs []redisnode.Config, opt redlock.Options) (locker *redlock.Locker, err error) {
-	if opt, err = withDefaults(opt); err != nil {
+	opt, err = withDefaults(opt)
+	if err != nil {
 		return nil, err
 	}
-	if err = redlock.CheckNodeCount(len(configs)); err != nil { // before any node connects
+	err = redlock.CheckNodeCount(len(configs)) // before any node connects
+	if err != nil {
 		return nil, fmt.Errorf("redlock: %w", err)
 	}
 	nodes := make([]redlock.Node, len(configs))

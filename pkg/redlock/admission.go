@@ -10,8 +10,8 @@ import (
 // a node. With thousands, all requests would time out, and their repetitions would add to the load.
 const maxAdmitted = 128
 
-// admission bounds the load of callers that want many different locks. The Locker's mutex guards
-// it.
+// admission bounds the load of callers that want many different locks. An admitted queue may send
+// requests, and the others wait in the backlog. The Locker's mutex guards it.
 type admission struct {
 	admitted map[*queue]struct{}
 	backlog  list.List // of *queue
@@ -19,7 +19,7 @@ type admission struct {
 
 func (a *admission) full() bool { return len(a.admitted) >= maxAdmitted }
 
-// leave gives the place of a queue to the backlog.
+// leave ends the admission of a queue, and admits queues from the backlog while there is room.
 func (a *admission) leave(q *queue) {
 	delete(a.admitted, q)
 	for !a.full() && a.backlog.Len() > 0 {
@@ -38,8 +38,9 @@ func (a *admission) view(now time.Duration) View {
 	return View{Reason: "the nodes have not answered earlier callers of this Locker yet"}
 }
 
-// needsAdmission reports whether a turn keeps its place: during its first attempt, and while the
-// nodes can grant no lock at all. A wait for one lock must not delay the callers of others.
+// needsAdmission reports whether the caller's queue still counts as admitted. It does during the
+// first attempt, and while the nodes can grant no lock at all. Otherwise it makes room, because a
+// wait for one lock must not delay the callers of other locks.
 func (m *lockStateMachine) needsAdmission(now time.Duration) bool {
 	if m.state != stateWatching {
 		return m.state == stateProbing || m.state == stateContending
@@ -47,7 +48,8 @@ func (m *lockStateMachine) needsAdmission(now time.Duration) bool {
 	usable := m.count(func(p *peer) bool {
 		e, failed := errors.AsType[*NodeError](p.err)
 		down := failed && (e.Kind == KindTimeout || e.Kind == KindConnection)
-		return !down && !p.mustWait(now) && (p.seen || p.err != nil)
+		hasResult := p.seen || p.err != nil
+		return hasResult && !down && !p.quarantined(now)
 	})
 	owner, _ := m.topOwner()
 	return usable < Quorum(len(m.peers)) && owner == ""

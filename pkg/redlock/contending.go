@@ -26,8 +26,8 @@ type attempt struct {
 	retryAt      time.Duration // when nodes that have not answered are asked again
 }
 
-// contend starts an attempt. If the clocks of a quorum are unknown, no fencing token can be
-// proposed, so the nodes are probed first (rule 16).
+// contend starts an attempt. A proposal for a fencing token needs the clocks of a quorum. If they
+// are unknown, contend probes the nodes first (rule 16). Its result is that of decide.
 func (m *lockStateMachine) contend(now time.Duration, why cause) bool {
 	m.attemptBegan = now
 	if !m.servers.opt.NoFencing && !m.servers.clocksKnown() {
@@ -43,7 +43,8 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 	m.ballot = newBallot(len(m.peers), opt.TTL, opt.StopBudget)
 	if !opt.NoFencing {
 		var err error
-		if m.ballot.proposal, err = m.servers.proposeFence(m.keys.Fence, now); err != nil {
+		m.ballot.proposal, err = m.servers.proposeFence(m.keys.Fence, now)
+		if err != nil {
 			m.err = fmt.Errorf("acquire lock %q: %w", m.lock, err)
 			m.become(stateIdle, causeNoFence)
 			return false
@@ -57,7 +58,7 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 		// has its key did not get the release.
 		patientUntil: now + min(opt.NodeTimeout, 4*m.servers.roundTrip()+time.Millisecond),
 	}
-	m.standby.released, m.standby.releasedBy, m.standby.behind = false, "", false
+	m.standby.released, m.standby.releasedBy, m.standby.notifiedLate = false, "", false
 	m.become(stateContending, why)
 	if m.attempt.first == everyNode {
 		m.askAll(now)
@@ -72,11 +73,12 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 // nodes are slow or may grant the lock.
 func (m *lockStateMachine) firstNode(now time.Duration) int {
 	s := &m.standby
-	if m.once || !s.crowded && !s.behind && s.failures == 0 {
+	expectsRivals := s.sawSplit || s.notifiedLate || s.failures != 0
+	if m.once || !expectsRivals {
 		return everyNode
 	}
 	for _, i := range m.order {
-		if p := &m.peers[i]; p.err == nil && !p.mustWait(now) && !m.servers.slow(i) {
+		if p := &m.peers[i]; p.err == nil && !p.quarantined(now) && !m.servers.slow(i) {
 			return i
 		}
 	}
@@ -89,10 +91,11 @@ func (m *lockStateMachine) firstNode(now time.Duration) int {
 func (m *lockStateMachine) decideFirst(now time.Duration) bool {
 	a := &m.attempt
 	first := &m.peers[a.first]
+	refused := first.take.refuser() != ""
 	switch {
 	case first.take.pending, m.outdated(&first.take) && !m.due(now, a.patientUntil):
 		return false
-	case first.take.refuser() != "" && !m.outdated(&first.take) && !m.hasFailed(now, first):
+	case refused && m.isRival(now, first):
 		m.expectHolder(now, first)
 		return m.withdraw(now, "another candidate was first")
 	case first.take.err != nil:
@@ -103,10 +106,10 @@ func (m *lockStateMachine) decideFirst(now time.Duration) bool {
 	return true
 }
 
-// hasFailed reports whether the owner of a node's key has had enough time to acquire the lease, but
-// is not known to have a quorum.
-func (m *lockStateMachine) hasFailed(now time.Duration, p *peer) bool {
-	return now >= p.ownerSince+m.servers.opt.NodeTimeout && m.showing(p.owner) < m.ballot.quorum
+// ownerHasFailed reports whether the owner of a node's key has had enough time to acquire the
+// lease, but is not known to have a quorum.
+func (m *lockStateMachine) ownerHasFailed(now time.Duration, p *peer) bool {
+	return now >= p.ownerSince+m.servers.opt.NodeTimeout && m.nodesWith(p.owner) < m.ballot.quorum
 }
 
 // expectHolder assumes that the owner of the first node's key also gets the votes of the other
@@ -114,7 +117,7 @@ func (m *lockStateMachine) hasFailed(now time.Duration, p *peer) bool {
 func (m *lockStateMachine) expectHolder(now time.Duration, first *peer) {
 	for i := range m.peers {
 		p := &m.peers[i]
-		if p.err != nil || p.mustWait(now) {
+		if p.err != nil || p.quarantined(now) {
 			continue
 		}
 		if p.owner != first.owner {
@@ -176,7 +179,8 @@ func (m *lockStateMachine) decideContending(now time.Duration) bool {
 // missesVotes reports whether some node did not grant its vote, or no more replies can come.
 func (m *lockStateMachine) missesVotes() bool {
 	return !m.takesPending() || m.count(func(p *peer) bool {
-		return p.take.err != nil || p.take.outcome != 0 && !p.take.outcome.grants()
+		repliedWithoutVote := p.take.outcome != 0 && !p.take.outcome.grants()
+		return p.take.err != nil || repliedWithoutVote
 	}) > 0
 }
 
@@ -231,13 +235,19 @@ func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 }
 
 // hasRival reports whether a node's vote belongs to another attempt, which may be an old one of
-// this candidate. An attempt that has failed is no rival: if its candidate crashed, its votes stay
-// until they expire.
+// this candidate.
 func (m *lockStateMachine) hasRival(now time.Duration) bool {
 	return m.count(func(p *peer) bool {
 		t := &p.take
-		return !t.pending && t.err == nil && t.outcome == Held && !m.outdated(t) && !m.hasFailed(now, p)
+		return !t.pending && t.err == nil && t.outcome == Held && m.isRival(now, p)
 	}) > 0
+}
+
+// isRival reports whether the token because of which a node refused may still win or hold the
+// lease. The old holder's token is no rival. Neither is that of a failed attempt: if its candidate
+// crashed, its votes stay until they expire.
+func (m *lockStateMachine) isRival(now time.Duration, p *peer) bool {
+	return !m.outdated(&p.take) && !m.ownerHasFailed(now, p)
 }
 
 // outdated reports whether a node refused because of the old holder's key. The release of that key
@@ -262,7 +272,7 @@ func (m *lockStateMachine) wantsToKnowHolder(now time.Duration) bool {
 
 // topRefuser returns the token because of which most nodes refused this attempt.
 func (m *lockStateMachine) topRefuser() (owner string, nodes int) {
-	return m.top(func(p *peer) string { return p.take.refuser() })
+	return m.mostFrequent(func(p *peer) string { return p.take.refuser() })
 }
 
 // refusedInConflict reports whether a node refused because of a candidate whose settings conflict
@@ -282,7 +292,7 @@ func (m *lockStateMachine) win(now time.Duration) {
 func (m *lockStateMachine) withdraw(now time.Duration, why string) bool {
 	result := m.attemptResult()
 	m.standby.lastFailure = failure{result, why, m.takeErrors()}
-	m.standby.crowded = m.standby.crowded || result == ResultSplit
+	m.standby.sawSplit = m.standby.sawSplit || result == ResultSplit
 	if result == ResultHeld {
 		m.standby.failures = 0
 		for i := range m.peers {

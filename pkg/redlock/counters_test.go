@@ -5,6 +5,15 @@ import (
 	"time"
 )
 
+// These tests check that fencing tokens grow although the counters of idle locks expire. They run
+// in virtual time, with these parts:
+//
+//   - A world (world_test.go) runs the state machines of candidates against nodes in memory.
+//   - Its judge (judge_test.go) checks each step against the rules, and keeps the first violation.
+//   - A simulation (simulation_test.go) adds random faults to a world. The map worlds has its named
+//     settings. Each of its places is a candidate together with its application.
+//   - A scene (scenes_test.go) combines faults in the one order that could break a rule.
+
 // idleOften makes all candidates rest from time to time, for about as long as a counter lives.
 func (s *simulation) idleOften() {
 	s.later(s.within(6*s.opt.Quarantine), "all candidates rest", func() {

@@ -96,7 +96,8 @@ func (c *Contender) countCallers(kind eventKind) eventKind {
 		c.callers++
 	}
 	if kind == eventLeave {
-		if c.callers--; c.callers > 0 {
+		c.callers--
+		if c.callers > 0 {
 			return eventTick
 		}
 	}
@@ -214,7 +215,8 @@ func (l *Locker) write(i int) {
 func (l *Locker) finish() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open--; l.open == 0 {
+	l.open--
+	if l.open == 0 {
 		l.idle.Broadcast()
 	}
 }

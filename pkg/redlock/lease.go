@@ -77,7 +77,8 @@ func (le *Lease) Renew(ctx context.Context) error {
 	le.step(eventRenew)
 	err := le.contender.wait(ctx, func() bool {
 		r := &le.contender.stateMachine.renewal
-		if result = le.ended; result == nil {
+		result = le.ended
+		if result == nil {
 			result = r.err
 		}
 		return le.ended != nil || !r.running

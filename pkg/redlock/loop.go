@@ -5,8 +5,9 @@ import "time"
 // loopGap is how soon after its release a caller in a loop asks for the lock again.
 const loopGap = time.Millisecond
 
-// A caller in a loop is not in the queue yet when it releases the lease. If its last call came
-// right after a release, the queue expects that again, and withholds the notice as in any streak.
+// A caller that acquires and releases a lock in a loop is not in the queue yet when it releases the
+// lease. If its last call came right after a release, the queue expects another such call. So the
+// release publishes no notice, as in any streak (see queue).
 // If no call comes within loopGap, the queue publishes the notice. If the process ends before,
 // standbys find the lock with their probes of a new token (rule 15).
 

@@ -27,10 +27,11 @@ type peer struct {
 	releases []pendingRelease
 }
 
-// mustWait reports whether the node is in quarantine.
-func (p *peer) mustWait(now time.Duration) bool { return p.inQuarantine && now < p.freeAt }
+// quarantined reports whether the node is in quarantine.
+func (p *peer) quarantined(now time.Duration) bool { return p.inQuarantine && now < p.freeAt }
 
-// take has what one node replied to requests for the current token.
+// take has what one node replied to the takes of the current token. A take is a request that sets
+// or extends the lock's key: see OpTake.
 type take struct {
 	pending   bool    // a take is under way
 	fence     uint64  // the fencing token that the last take proposed
@@ -151,7 +152,7 @@ func (m *lockStateMachine) onReply(now time.Duration, e event) {
 			m.onOldTakeReply(now, e)
 		}
 	}
-	m.see(now, e)
+	m.updatePeer(now, e)
 }
 
 // onTakeReply counts the reply to a take of the current token, and sends another take if necessary.
@@ -166,8 +167,8 @@ func (m *lockStateMachine) onTakeReply(now time.Duration, e event) {
 	m.ballot.count(e.sent.node, e.sent.at, now, e.reply)
 	again = again || m.refusedNeedlessly(now, e)
 	// A vote needs no second take, unless it carries an old fencing token or lacks the record.
-	if again && !m.ballot.dead &&
-		(!e.reply.Outcome.grants() || e.sent.request.Fence != m.ballot.proposal || e.reply.Record != m.record) {
+	completeVote := e.reply.Outcome.grants() && e.sent.request.Fence == m.ballot.proposal && e.reply.Record == m.record
+	if again && !m.ballot.dead && !completeVote {
 		m.ask(now, e.sent.node)
 	}
 }
@@ -179,8 +180,9 @@ func (m *lockStateMachine) refusedNeedlessly(now time.Duration, e event) bool {
 		m.servers.histories[e.sent.node].mature(now, m.servers.opt.Quarantine)
 }
 
-// see stores what a reply shows about the lock. This includes replies to requests for an old token.
-func (m *lockStateMachine) see(now time.Duration, e event) {
+// updatePeer stores what a reply shows about the lock. This includes replies to requests for an old
+// token.
+func (m *lockStateMachine) updatePeer(now time.Duration, e event) {
 	i, r := e.sent.node, e.reply
 	p := &m.peers[i]
 	if p.err == nil && e.err != nil {
@@ -221,12 +223,12 @@ func (m *lockStateMachine) neverExpires(i int) error {
 
 // topOwner returns the token in the last reply of most nodes, and the number of these nodes.
 func (m *lockStateMachine) topOwner() (owner string, nodes int) {
-	return m.top(func(p *peer) string { return p.owner })
+	return m.mostFrequent(func(p *peer) string { return p.owner })
 }
 
-// top returns the most frequent token, and how many nodes have it. named returns the token of one
-// node.
-func (m *lockStateMachine) top(named func(*peer) string) (owner string, nodes int) {
+// mostFrequent returns the most frequent token, and how many nodes have it. named returns the token
+// of one node.
+func (m *lockStateMachine) mostFrequent(named func(*peer) string) (owner string, nodes int) {
 	for i := range m.peers {
 		o := named(&m.peers[i])
 		if n := m.count(func(p *peer) bool { return named(p) == o }); o != "" && n > nodes {
@@ -236,8 +238,8 @@ func (m *lockStateMachine) top(named func(*peer) string) (owner string, nodes in
 	return owner, nodes
 }
 
-// showing counts the nodes with this token in their last reply.
-func (m *lockStateMachine) showing(owner string) int {
+// nodesWith counts the nodes with this token in their last reply.
+func (m *lockStateMachine) nodesWith(owner string) int {
 	return m.count(func(p *peer) bool { return p.owner == owner })
 }
 

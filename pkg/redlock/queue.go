@@ -11,13 +11,14 @@ import (
 // standbys in other processes get their chance.
 const streakLimit = 25 * time.Millisecond
 
-// queue has the callers of Locker.Acquire that want one lock. Only the first one contends. Each
-// turn has its own state machine, token and release, so the queue affects speed and fairness, but
-// never exclusion. The Locker's mutex guards it.
+// queue has the callers of Locker.Acquire that want one lock. Only the first one contends: it has
+// its turn. Each turn has its own state machine, token and release, so the queue affects speed and
+// fairness, but never exclusion. The Locker's mutex guards it.
 //
-// During a streak, the next caller's take directly follows a release. No standby could win, so the
-// release publishes no notice. The last release of a streak does, and if standbys received it, the
-// queue pauses.
+// A streak is a series of leases that the callers of this Locker pass among themselves. During a
+// streak, the next caller's take directly follows a release. No standby could win, so the release
+// publishes no notice. The last release of a streak does, and if standbys received it, the queue
+// pauses.
 type queue struct {
 	locker  *Locker
 	lock    string
@@ -26,13 +27,13 @@ type queue struct {
 	paused  bool
 	backlog *list.Element // its place while it waits for admission
 
-	streak   time.Duration // when the first lease of the streak began, or never
-	standbys bool          // standbys received the last notice
-	withheld withheld      // see loop.go
-	timer    *time.Timer   // see later
-	pauses   int64
-	resumes  uint64
-	obstacle View // the last known reason why the callers wait
+	streakBegan time.Duration // when the first lease of the streak began, or never
+	standbys    bool          // standbys received the last notice
+	withheld    withheld      // the notice that the last release has left out
+	timer       *time.Timer   // calls resume
+	pauses      int64         // counts the pauses, to choose the length of the next one
+	resumes     uint64        // counts the calls of resume, so that an outdated timer does nothing
+	obstacle    View          // the last known reason why the callers wait
 }
 
 // turn is one caller's place in a queue.
@@ -44,8 +45,8 @@ type turn struct {
 
 	// owesNotice is the token of an attempt that follows a release without a notice. If the attempt
 	// withdraws, it publishes the notice. Otherwise standbys would wait for a lock that is available.
-	owesNotice string
-	announced  string // the token of the lease, after its release with a notice
+	owesNotice    string
+	releasedToken string // the token of the lease, once the caller has released it
 }
 
 // enqueue adds a caller to the queue of its lock.
@@ -54,7 +55,7 @@ func (l *Locker) enqueue(c *Contender, left <-chan struct{}) {
 	defer l.mu.Unlock()
 	q := l.queues[c.stateMachine.lock]
 	if q == nil {
-		q = &queue{locker: l, lock: c.stateMachine.lock, streak: timing.Never}
+		q = &queue{locker: l, lock: c.stateMachine.lock, streakBegan: timing.Never}
 		l.queues[q.lock] = q
 	}
 	c.turn = turn{queue: q, left: left, place: q.waiting.PushBack(c), loops: l.released.precedes(q.lock, l.opt.Clock())}
@@ -91,10 +92,12 @@ func (q *queue) next() *Contender {
 
 // post puts the requests of a caller's step into the outboxes, and ends its turn if that is due.
 func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
-	var heir *Contender
+	var successor *Contender // the caller that continues the streak
 	if c == q.current && e.kind == eventRelease {
-		if c.turn.announced = e.lease; q.inStreak(now) && !q.locker.admission.full() {
-			if heir = q.next(); heir != nil || c.turn.loops {
+		c.turn.releasedToken = e.lease
+		if q.inStreak(now) && !q.locker.admission.full() {
+			successor = q.next()
+			if successor != nil || c.turn.loops {
 				q.withheld = withheld{c, e.lease}
 			}
 		}
@@ -110,16 +113,17 @@ func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 	}
 	c.post(now, sends)
 	switch {
-	case heir != nil:
-		q.begin(heir)
+	case successor != nil:
+		q.begin(successor)
 	case c == q.current:
 		q.standbys = q.standbys || e.reply.Standbys > 0
 		if !c.stateMachine.needsAdmission(now) {
 			q.locker.admission.leave(q)
 		}
-		q.follow(now)
+		q.afterStep(now)
 	case c.turn.place != nil && e.kind == eventLeave:
-		if q.waiting.Remove(c.turn.place); q.waiting.Len() == 0 && q.backlog != nil {
+		q.waiting.Remove(c.turn.place)
+		if q.waiting.Len() == 0 && q.backlog != nil {
 			q.resume()
 		}
 	}
@@ -128,21 +132,22 @@ func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 // inStreak reports whether the streak may go on. A change of process costs several round trips, so
 // a streak lasts longer on a slow network.
 func (q *queue) inStreak(now time.Duration) bool {
-	return now-q.streak < max(streakLimit, 16*q.locker.servers.roundTrip())
+	return now-q.streakBegan < max(streakLimit, 16*q.locker.servers.roundTrip())
 }
 
-// follow reacts to the state of the current turn.
-func (q *queue) follow(now time.Duration) {
-	switch m, announced := q.current.stateMachine, q.current.turn.announced; {
+// afterStep updates the streak from the state of the current caller. When that caller is done, it
+// lets the queue move on.
+func (q *queue) afterStep(now time.Duration) {
+	switch m, released := q.current.stateMachine, q.current.turn.releasedToken; {
 	case m.state == stateWatching:
-		q.streak = timing.Never
+		q.streakBegan = timing.Never
 	case m.state == stateHolding:
-		q.streak = min(q.streak, now)
+		q.streakBegan = min(q.streakBegan, now)
 		q.obstacle = View{Obstacle: HeldByOther, Reason: "held by another caller of this Locker"}
 	case m.state != stateIdle:
-	case announced == "": // the caller has left, or lost its lease
+	case released == "": // the caller has left, or lost its lease
 		q.resume()
-	case m.releasedAtQuorum(announced): // the replies say whether there are standbys
+	case m.releasedAtQuorum(released): // the replies say whether there are standbys
 		q.afterRelease(now)
 	}
 }
@@ -153,29 +158,30 @@ func (q *queue) afterRelease(now time.Duration) {
 	switch {
 	case q.withheld.from != nil && q.waiting.Len() == 0:
 		q.current = nil
-		q.later(loopGap)
+		q.resumeAfter(loopGap)
 	case q.withheld.from != nil, q.standbys && q.inStreak(now):
 		q.resume()
 	case q.standbys:
 		q.pause()
 	default:
-		q.streak = timing.Never
+		q.streakBegan = timing.Never
 		q.resume()
 	}
 }
 
 // pause leaves the lock to the standbys. A distant standby needs more time than a near one, and a
-// frozen one never comes. So every second pause is twice as long, every fourth one four times, and
-// so on up to the node timeout.
+// frozen one never contends. So every second pause is twice as long, every fourth one four times,
+// and so on up to the node timeout.
 func (q *queue) pause() {
 	l := q.locker
-	q.current, q.paused, q.streak = nil, true, timing.Never
+	q.current, q.paused, q.streakBegan = nil, true, timing.Never
 	q.pauses++
-	wait := (2*l.servers.roundTrip() + time.Millisecond) * time.Duration(q.pauses&-q.pauses)
+	factor := q.pauses & -q.pauses // the lowest bit that is set: 1, 2, 1, 4, 1, 2, 1, 8, …
+	wait := (2*l.servers.roundTrip() + time.Millisecond) * time.Duration(factor)
 	if wait >= l.opt.NodeTimeout {
 		wait, q.pauses = l.opt.NodeTimeout, 0
 	}
-	q.later(wait)
+	q.resumeAfter(wait)
 }
 
 // resume begins the next turn, or drops the empty queue. While there are standbys, the queue stays
@@ -200,14 +206,14 @@ func (q *queue) resume() {
 	}
 	q.announce()
 	if keep {
-		q.later(streakLimit)
+		q.resumeAfter(streakLimit)
 		return
 	}
 	delete(q.locker.queues, q.lock)
 }
 
-// later calls resume after a time, unless the queue resumes before.
-func (q *queue) later(wait time.Duration) {
+// resumeAfter calls resume after a time, unless the queue resumes before.
+func (q *queue) resumeAfter(wait time.Duration) {
 	l, resumes := q.locker, q.resumes
 	if q.timer != nil {
 		q.timer.Stop() // it would only wake a thread

@@ -74,7 +74,7 @@ func (m *lockStateMachine) obstacle(now time.Duration, owner string) (Obstacle, 
 		case p.seen:
 			answered++
 		}
-		if p.mustWait(now) {
+		if p.quarantined(now) {
 			inQuarantine++
 			left = max(left, p.freeAt-now)
 		}
@@ -84,7 +84,7 @@ func (m *lockStateMachine) obstacle(now time.Duration, owner string) (Obstacle, 
 	case n-stuck < q:
 		return KeyNeverExpires, fmt.Errorf("the lease is not available: key %q never expires on %d of %d nodes: "+
 			"find out what wrote it, and delete it if nothing holds the lock", m.keys.Lock, stuck, n)
-	case owner != "" && n-twins >= q: // with more twins, the owner has too few servers as well
+	case owner != "" && n-twins >= q: // with fewer distinct servers, the owner has no quorum either
 		return HeldByOther, errors.New("held by " + ownerName(owner))
 	case answered < q:
 		return NoQuorum, withNodes(
@@ -115,10 +115,11 @@ func (m *lockStateMachine) twinError(i int) error {
 	return nil
 }
 
-// infoAdvice ends the reason if a node in quarantine refuses INFO: that node may be old.
+// infoAdvice returns advice for the end of a reason if a node in quarantine refuses INFO. Such a
+// node may have been up for long, but cannot prove it.
 func (m *lockStateMachine) infoAdvice(now time.Duration) string {
 	for i := range m.peers {
-		if m.peers[i].mustWait(now) && m.servers.histories[i].noInfo {
+		if m.peers[i].quarantined(now) && m.servers.histories[i].noInfo {
 			return fmt.Sprintf(": node %s refuses INFO, so each new connection begins a quarantine: "+
 				"allow the Redis user to run INFO (+info)", m.servers.names[i])
 		}
@@ -198,7 +199,8 @@ func (m *lockStateMachine) takeErrors() []error {
 	return errs
 }
 
-// refusals continues "… nodes answered". Such nodes are up, so the count alone would mislead.
+// refusals returns the end of the message "… nodes answered". It counts the nodes that refused the
+// credentials or are ineligible. They are up, so the number of answers alone would mislead.
 func refusals(failures []error) (text string) {
 	kinds := map[ErrorKind]int{}
 	for _, err := range failures {

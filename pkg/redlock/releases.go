@@ -19,7 +19,7 @@ type pendingRelease struct {
 	take    take          // the last take; a release without a notice waits for its reply
 	err     error         // why the last release failed
 	retries int           // of a release without a notice
-	retryAt time.Duration // never while the release waits for a reply
+	retryAt time.Duration // timing.Never while the release waits for a reply
 	expires time.Duration // when the key has expired
 }
 
@@ -85,7 +85,8 @@ func (m *lockStateMachine) onOldTakeReply(now time.Duration, e event) {
 		return
 	}
 	r := &p.releases[k]
-	switch r.take.store(e.reply, e.err); {
+	r.take.store(e.reply, e.err)
+	switch {
 	case !r.take.mayHold():
 		p.releases = slices.Delete(p.releases, k, k+1)
 	case r.notice == "":

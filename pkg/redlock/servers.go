@@ -62,8 +62,9 @@ func (s *servers) answered(i int, fenceKey string, sent, now time.Duration, r Re
 	}
 }
 
-// completeRequest adds to a request whether node i may set an absent key (rules 2 to 5), and until
-// when (rule 12). The candidate sends the request now, and stops waiting for the reply at until.
+// completeRequest fills in the fields from which node i decides whether it may set an absent key:
+// those about its quarantine (rules 2 to 5), and the time after which the request is too late (rule
+// 12). The candidate sends the request now, and stops waiting for the reply at until.
 func (s *servers) completeRequest(i int, now, until time.Duration, req *Request) {
 	h := &s.histories[i]
 	req.Quarantine = s.opt.Quarantine

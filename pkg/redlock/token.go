@@ -49,7 +49,8 @@ const noListHash = "00000000"
 // and a colon before the identity.
 func cutListHash(end string) (hash, identity string) {
 	hash, identity, ok := strings.Cut(end, ":")
-	if !ok || len(hash) != len(noListHash) || strings.Trim(hash, "0123456789abcdef") != "" {
+	isHash := len(hash) == len(noListHash) && strings.Trim(hash, "0123456789abcdef") == ""
+	if !ok || !isHash {
 		return "", end
 	}
 	return hash, identity
@@ -59,7 +60,8 @@ func cutListHash(end string) (hash, identity string) {
 // such as another Redlock client.
 func ParseToken(value string) (TokenInfo, bool) {
 	f := strings.SplitN(value, ":", 5)
-	if len(f) != 5 || len(f[0]) != 2*secretBytes || f[1] != tokenVersion {
+	knownFormat := len(f) == 5 && len(f[0]) == 2*secretBytes && f[1] == tokenVersion
+	if !knownFormat {
 		return TokenInfo{}, false
 	}
 	ttl, err1 := strconv.ParseInt(f[2], 10, 64)

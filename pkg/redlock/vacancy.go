@@ -18,7 +18,7 @@ type vacancy struct {
 func (m *lockStateMachine) followVacancy(now time.Duration) {
 	s := &m.standby
 	if s.vacancy.open && m.hasSuccessor() {
-		s.released, s.releasedBy, s.behind = false, "", false
+		s.released, s.releasedBy, s.notifiedLate = false, "", false
 	}
 	switch {
 	case m.lateBy() == 0, !m.due(now, m.availableAt()):

@@ -10,13 +10,13 @@ import (
 // standby has what a standby needs to decide when it contends again (rule 15).
 type standby struct {
 	failures int           // consecutive attempts that failed although there was no holder
-	crowded  bool          // the votes were split in an earlier attempt
+	sawSplit bool          // the votes were split in an earlier attempt
 	backoff  time.Duration // no attempt before this time; a random wait after split votes (rule 11)
 
-	released   bool          // a node has published a release notice since the last attempt
-	releasedAt time.Duration // when this candidate may react to it
-	behind     bool          // other standbys received the notice before
-	releasedBy string        // the token of the holder that released
+	released     bool          // a node has published a release notice since the last attempt
+	releasedAt   time.Duration // when this candidate may react to it
+	notifiedLate bool          // other standbys received the notice before
+	releasedBy   string        // the token of the holder that released
 
 	vacancy     vacancy
 	lastFailure failure
@@ -131,7 +131,7 @@ func (m *lockStateMachine) freeAt() time.Duration {
 		p := &m.peers[i]
 		switch {
 		case !p.seen || p.err != nil:
-		case m.standby.failures > 0 && p.owner != "" && !p.inQuarantine && m.showing(p.owner) < q:
+		case m.standby.failures > 0 && p.owner != "" && !p.inQuarantine && m.nodesWith(p.owner) < q:
 			times = append(times, p.heardAt)
 		default:
 			times = append(times, p.freeAt)
@@ -158,9 +158,10 @@ func (m *lockStateMachine) probeNodeAt(p *peer) time.Duration {
 		return p.heardAt + m.retryInterval(p)
 	case !p.seen:
 		return 0
-	case p.heardAt >= ended, p.owner == "", !m.blocks(p.owner), p != m.witness(p.owner):
-		// Usually an attempt asks the node first, when the key would expire without renewals. An expected
-		// owner has not reached the node before soon.
+	case p.heardAt >= ended, p.owner == "", !m.blocks(p.owner), p != m.lastNodeWith(p.owner):
+		// This probe is rarely due: an attempt asks the node earlier, when the key would expire without
+		// renewals. It comes no earlier than soon, because the owner that expectHolder has assumed may
+		// need that long to reach the node.
 		return max(p.heardAt+opt.TTL+opt.TTL/20, soon)
 	case p.heardAt >= soon:
 		return ended
@@ -190,14 +191,14 @@ func (m *lockStateMachine) refreshAt(p *peer) time.Duration {
 	return p.expires - timeout
 }
 
-// blocks reports whether a token leaves fewer than a quorum of the nodes that answer.
+// blocks reports whether fewer than a quorum of nodes answer and do not have this token.
 func (m *lockStateMachine) blocks(owner string) bool {
 	return m.count(func(p *peer) bool { return p.owner != owner && p.err == nil }) < Quorum(len(m.peers))
 }
 
-// witness returns the last node in the order of the lock that has this token and answers. An
+// lastNodeWith returns the last node in the order of the lock that has this token and answers. An
 // attempt that begins at one node reaches this one late.
-func (m *lockStateMachine) witness(owner string) *peer {
+func (m *lockStateMachine) lastNodeWith(owner string) *peer {
 	for _, i := range slices.Backward(m.order) {
 		if p := &m.peers[i]; p.owner == owner && p.err == nil {
 			return p
@@ -252,7 +253,7 @@ func (m *lockStateMachine) onReleased(now time.Duration, i, before int) {
 		at += wait/2 + m.randomWait(wait)
 	}
 	if !s.released || at < s.releasedAt {
-		s.released, s.releasedAt, s.behind = true, at, before > 0
+		s.released, s.releasedAt, s.notifiedLate = true, at, before > 0
 	}
 	if p := &m.peers[i]; !p.inQuarantine {
 		p.seen, p.owner, p.conflict, p.freeAt, p.err = true, "", "", now, nil

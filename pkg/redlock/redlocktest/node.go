@@ -97,8 +97,8 @@ func (n *Node) Send(req redlock.Request, done func(redlock.Reply, error)) {
 	})
 }
 
-// deliver runs f when a message that is sent now arrives. Messages with the same last arrive in
-// order.
+// deliver runs f when a message that is sent now arrives. last is the arrival time of the
+// previous message in the same direction, which this one never overtakes.
 func (n *Node) deliver(last *time.Time, f func()) {
 	n.mu.Lock()
 	if n.delay == nil {
@@ -178,7 +178,8 @@ func (n *Node) Subscribe(ctx context.Context, channel string, deliver func(redlo
 		n.server.mu.Unlock()
 	}()
 	for {
-		if n.sleepDelay(); !n.isCut() && ctx.Err() == nil {
+		n.sleepDelay()
+		if !n.isCut() && ctx.Err() == nil {
 			deliver(redlock.Notice{Subscribed: true})
 		}
 		select {

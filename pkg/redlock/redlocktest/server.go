@@ -257,7 +257,8 @@ func (s *Server) extend(req redlock.Request) {
 }
 
 func (s *Server) release(req redlock.Request, value string) (outcome redlock.Outcome, standbys int) {
-	if value != req.Token && (value != "" || !req.Announce) {
+	onlyAnnounces := value == "" && req.Announce
+	if value != req.Token && !onlyAnnounces {
 		return redlock.Gone, 0
 	}
 	delete(s.keys, req.Keys.Lock)
