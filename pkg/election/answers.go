@@ -15,8 +15,8 @@ func (c *Candidate) Leadership() Leadership {
 	return c.apply(candidate.Event{Kind: candidate.Tick})
 }
 
-// leadership describes the current state. It needs the mutex. remaining is how much longer than at
-// the candidate holds the lease.
+// leadership describes the current state. It needs the mutex. The candidate holds the lease for
+// the duration remaining, counted from the time at.
 func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership {
 	view := c.contender.View()
 	state := c.stateMachine.Status(candidate.Status{State: State(view.Obstacle), Reason: view.Reason})
@@ -39,7 +39,7 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 	if c.stateMachine.Unstopped() {
 		l.RestartIn = remaining
 	}
-	if l.Role != c.shown.Role {
+	if l.Role != c.reported.Role {
 		c.since = l.AsOf
 		c.changes[l.Role]++
 	}
@@ -52,8 +52,8 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 func (c *Candidate) reportChange(l Leadership) {
 	l = l.WithoutTimes()
 	l.Reason = WithoutDigits(l.Reason)
-	if l != c.shown {
-		c.shown = l
+	if l != c.reported {
+		c.reported = l
 		close(c.changed)
 		c.changed = make(chan struct{})
 	}
@@ -83,7 +83,7 @@ func (c *Candidate) Health() Health {
 	quorum := c.locker.SinceQuorum()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Health{SinceLoop: c.locker.Now() - c.watch.beat, SinceQuorum: quorum, TTL: c.opt.TTL}
+	return Health{SinceLoop: c.locker.Now() - c.watch.lastLoop, SinceQuorum: quorum, TTL: c.opt.TTL}
 }
 
 // Nodes describes each node, in the configured order.

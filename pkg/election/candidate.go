@@ -159,7 +159,7 @@ type Candidate struct {
 	lease        *redlock.Lease     // the current or last lease
 	stopSince    time.Time          // earlier checks of whether the workload has stopped do not count
 	changed      chan struct{}
-	shown        Leadership // the state at the last change
+	reported     Leadership // the state at the last change
 	since        time.Time  // when the current role began
 	changes      map[Role]uint64
 	watch        nodeWatch
@@ -213,8 +213,8 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 	c := &Candidate{
 		cfg: cfg, locker: locker, contender: locker.NewContender(cfg.Lock), opt: locker.Options(),
 		wake: make(chan struct{}, 1), changed: make(chan struct{}),
-		shown: Leadership{Role: Standby}, since: time.Now(), changes: map[Role]uint64{},
-		watch: nodeWatch{opt: locker.Options(), beat: locker.Now(), ineligible: map[string]bool{}},
+		reported: Leadership{Role: Standby}, since: time.Now(), changes: map[Role]uint64{},
+		watch: nodeWatch{opt: locker.Options(), lastLoop: locker.Now(), ineligible: map[string]bool{}},
 	}
 	c.opt.Identity = cmp.Or(cfg.Identity, c.opt.Identity)
 	c.stateMachine = candidate.New(candidate.Settings{
@@ -266,7 +266,8 @@ func (c *Candidate) run(ctx context.Context) error {
 			ended = nil
 			c.step(candidate.Event{Kind: candidate.Shutdown})
 		case <-lockerClosed:
-			if lockerClosed = nil; ctx.Err() == nil {
+			lockerClosed = nil
+			if ctx.Err() == nil {
 				c.abandoned, failure = !c.leads, fmt.Errorf("lock %q: %w", c.cfg.Lock, redlock.ErrClosed)
 				c.step(candidate.Event{Kind: candidate.Shutdown})
 			}
@@ -282,7 +283,7 @@ func (c *Candidate) begin() error {
 	if c.begun {
 		return errors.New("election: this candidate has already run: make another one with New")
 	}
-	c.begun, c.watch.beat, c.watch.awake = true, c.locker.Now(), c.locker.Now()
+	c.begun, c.watch.lastLoop, c.watch.stallEnded = true, c.locker.Now(), c.locker.Now()
 	return nil
 }
 
@@ -334,7 +335,9 @@ func (c *Candidate) apply(e candidate.Event) Leadership {
 	c.interruptWork(l)
 	c.reportChange(l)
 	if len(c.effects) > 0 {
-		select { // last, because with one processor the loop then runs before the callers of Changed
+		// This comes last, because with one processor Go first runs the goroutine that was woken last.
+		// So the loop runs before the callers of Changed.
+		select {
 		case c.wake <- struct{}{}:
 		default:
 		}

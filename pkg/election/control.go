@@ -106,8 +106,8 @@ func (c *Candidate) Ending() Ending {
 	return c.stateMachine.Ending()
 }
 
-// SetDeleted passes on what the Pod's own hook says, before its Drain, Retire or Resume. While the
-// hook says that the Pod is being deleted, the candidate refuses Resume.
+// SetDeleted records whether the Pod's own hook says that the Pod is being deleted. Call it before
+// the hook's Drain, Retire or Resume. While deleted is true, the candidate refuses Resume.
 func (c *Candidate) SetDeleted(deleted bool) {
 	c.step(candidate.Event{Kind: candidate.HookRan, Deleted: deleted})
 }

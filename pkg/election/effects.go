@@ -43,7 +43,7 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 	case candidate.Contend:
 		lockCtx, leaveLock := context.WithCancel(ctx)
 		c.lockCtx, c.leaveLock = lockCtx, leaveLock
-		c.watchdog = time.AfterFunc(c.opt.TTL, leaveLock) // an earlier one soon ends the earlier lockCtx
+		c.watchdog = time.AfterFunc(c.opt.TTL, leaveLock) // an earlier watchdog still ends its own lockCtx
 		c.tasks.Go(func() {
 			if lease := c.contend(lockCtx); lease != nil {
 				c.awaitEnd(ctx, lease)
@@ -198,7 +198,8 @@ func (c *Candidate) observe() error {
 	newConflict := conflict && !c.conflict
 	c.conflict = conflict
 	wasActive := c.stateMachine.Phase() == candidate.Active
-	failed := !c.apply(e).Active() && wasActive && e.Workload.Reason != ""
+	isActive := c.apply(e).Active()
+	failed := wasActive && !isActive && e.Workload.Reason != ""
 	events := c.watch.events(now, nodes, quorum, c.stateMachine.Holding())
 	idle, seenQuorum := c.stateMachine.Idle(), c.watch.seenQuorum
 	c.mu.Unlock()

@@ -43,7 +43,8 @@ func (c *Candidate) Lead(ctx context.Context, work func(context.Context, Leaders
 	}()
 	for ctx.Err() == nil {
 		changed := c.Changed()
-		if again, err := c.workIfActive(ctx, work); !again {
+		again, err := c.workIfActive(ctx, work)
+		if !again {
 			return err
 		}
 		select {
@@ -74,7 +75,7 @@ func LeaseContext(ctx context.Context) context.Context {
 func (c *Candidate) workIfActive(
 	ctx context.Context, work func(context.Context, Leadership) error,
 ) (again bool, err error) {
-	// Without the key, held would inherit the LeaseContext of an outer Lead.
+	// The nil value keeps held from inheriting the LeaseContext of an outer Lead.
 	held, cancelLease := context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), leaseContextKey{}, nil))
 	defer cancelLease(nil)
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, leaseContextKey{}, held))

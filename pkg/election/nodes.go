@@ -12,11 +12,11 @@ import (
 // nodeWatch finds events about the nodes and about this process.
 type nodeWatch struct {
 	opt        redlock.Options
-	beat       time.Duration // when the loop last ran
-	awake      time.Duration // when the last stall ended
+	lastLoop   time.Duration // when the loop last ran
+	stallEnded time.Duration // when the last stall ended
 	stalls     uint64        // how often the process did not run for a while
 	seenQuorum bool          // a quorum has answered
-	quorumOut  bool
+	quorumLost bool
 	ineligible map[string]bool
 }
 
@@ -36,18 +36,18 @@ func (w *nodeWatch) events(now time.Duration, nodes []redlock.NodeStatus, since 
 // quorumEvent returns an event if a quorum has not answered for too long, or if it answers again.
 func (w *nodeWatch) quorumEvent(nodes []redlock.NodeStatus, since time.Duration, holding bool) []Event {
 	w.seenQuorum = w.seenQuorum || since >= 0
-	silence := w.beat - w.awake // a stalled process receives no replies
+	silence := w.lastLoop - w.stallEnded // a stalled process receives no replies
 	if since >= 0 {
 		silence = min(since, silence)
 	}
 	patience, quorum, size := w.quorumPatience(holding), redlock.Quorum(len(nodes)), len(nodes)
 	switch {
-	case !w.quorumOut && silence > patience:
-		w.quorumOut = true
+	case !w.quorumLost && silence > patience:
+		w.quorumLost = true
 		text := fmt.Sprintf("fewer than %d of %d nodes answer", quorum, size) + failures(nodes)
 		return []Event{{Kind: RedisQuorumLost, Message: text}}
-	case w.quorumOut && since >= 0 && since <= patience:
-		w.quorumOut = false
+	case w.quorumLost && since >= 0 && since <= patience:
+		w.quorumLost = false
 		text := fmt.Sprintf("at least %d of %d nodes answer again", quorum, size)
 		return []Event{{Kind: RedisQuorumRegained, Message: text}}
 	}
@@ -92,7 +92,7 @@ func (w *nodeWatch) quorumPatience(holding bool) time.Duration {
 	if !w.seenQuorum {
 		return firstQuorum
 	}
-	if holding || w.quorumOut {
+	if holding || w.quorumLost {
 		return 2*w.opt.RenewInterval + w.opt.NodeTimeout
 	}
 	return 2 * w.opt.TTL
@@ -101,10 +101,10 @@ func (w *nodeWatch) quorumPatience(holding bool) time.Duration {
 // stallEvent returns an event if the loop did not run for too long: the process was frozen, the
 // machine was suspended, or the process got no CPU time.
 func (w *nodeWatch) stallEvent(now time.Duration) []Event {
-	gap := now - w.beat
-	w.beat = now
+	gap := now - w.lastLoop
+	w.lastLoop = now
 	if gap >= w.opt.RenewInterval {
-		w.awake = now
+		w.stallEnded = now
 	}
 	if gap < max(time.Second, 2*w.opt.RenewInterval) {
 		return nil

@@ -15,12 +15,13 @@ var ErrRestart = errors.New("the workload must restart")
 // or within the stop budget after this process has exited.
 //
 // When a term ends without that report, Run leaves the lease to expire, and returns [ErrRestart]:
-// at once after a loss, and otherwise after the stop budget. There are three exceptions. The end of
-// Run's context has its usual effect. After Drain or Retire, the candidate keeps its lease until
-// then, or until Resume. But after Retire without a Config.GracePeriod, it releases the lease after
-// the stop budget.
+// at once after a loss, and otherwise after the stop budget. There are three exceptions:
+//
+//   - The end of Run's context has its usual effect.
+//   - After Drain or Retire, the candidate keeps its lease until that context ends, or until Resume.
+//   - After Retire without a Config.GracePeriod, it releases the lease after the stop budget.
 type Restart struct {
-	// Orders are what Keep has got last before the restart.
+	// Orders are the last orders that Keep stored before the restart.
 	Orders Orders
 	// Keep stores the orders for the next process. It must not block, and may be nil.
 	Keep func(Orders)
@@ -30,8 +31,8 @@ type Restart struct {
 type Orders struct {
 	// Paused is true between Pause and Resume.
 	Paused bool
-	// Rest is the rest of a step-down. After a restart, it begins when the old lease has expired at the
-	// latest: a TTL after Run.
+	// Rest is how long the candidate does not contend after a step-down. After a restart, this time
+	// begins a TTL after Run, when the old lease has certainly expired.
 	Rest time.Duration
 }
 
