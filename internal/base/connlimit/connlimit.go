@@ -85,10 +85,10 @@ func (c *clients) oldestOfBusiest() *conn {
 		return nil
 	}
 	var busiest []*conn
-	for _, of := range c.open {
-		more := len(of) - len(busiest)
-		if more > 0 || more == 0 && of[0].number < busiest[0].number {
-			busiest = of
+	for _, conns := range c.open {
+		more := len(conns) - len(busiest)
+		if more > 0 || more == 0 && conns[0].number < busiest[0].number {
+			busiest = conns
 		}
 	}
 	return busiest[0]
@@ -97,15 +97,16 @@ func (c *clients) oldestOfBusiest() *conn {
 func (c *clients) remove(closed *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	of := c.open[closed.address]
-	i := slices.Index(of, closed)
+	conns := c.open[closed.address]
+	i := slices.Index(conns, closed)
 	if i < 0 {
 		return // it was closed before
 	}
 	c.count--
-	if of = slices.Delete(of, i, i+1); len(of) == 0 {
+	conns = slices.Delete(conns, i, i+1)
+	if len(conns) == 0 {
 		delete(c.open, closed.address)
 		return
 	}
-	c.open[closed.address] = of
+	c.open[closed.address] = conns
 }

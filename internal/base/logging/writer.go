@@ -94,7 +94,8 @@ func (w *Writer) Flush() {
 func (w *Writer) drain() {
 	for line, ok := w.next(); ok; line, ok = w.next() {
 		_, err := w.out.Write(line)
-		if log, missing := w.written(err); missing > 0 {
+		log, missing := w.written(err)
+		if missing > 0 {
 			log.Error(nil, "log lines dropped: standard error was blocked or closed", "lines", missing)
 		}
 	}

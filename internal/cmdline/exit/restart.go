@@ -5,12 +5,13 @@ import "slices"
 // RestartsAppVariable is "true" in a sidecar that has the restart rule of on-loss: restart.
 const RestartsAppVariable = "PODLEASE_RESTARTS_APP"
 
-// SparedCodes returns the exit codes of the sidecar after which that rule leaves the app running: a
-// clean shutdown, and an error that comes only before the first term. Settings is not among them,
+// SparedCodes returns the sidecar's exit codes after which on-loss: restart leaves the app running:
+// a clean shutdown, and an error that comes only before the first term. Settings is not among them,
 // because Go also ends a panic and a fatal error of its runtime with that code.
 func SparedCodes() []int32 { return []int32{OK, Unfit} }
 
-// RestartsAllContainers reports whether that rule restarts all containers after this exit code.
+// RestartsAllContainers reports whether on-loss: restart restarts all containers after the sidecar
+// has exited with this code.
 func RestartsAllContainers(code int) bool {
 	return !slices.ContainsFunc(SparedCodes(), func(spared int32) bool { return int(spared) == code })
 }

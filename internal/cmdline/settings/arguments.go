@@ -58,8 +58,8 @@ func (f *Flags) UnexpectedArgument(argument string) error {
 	return &Error{Text: fmt.Sprintf("unexpected argument %q: use flags only, see --help", plaintext.Redact(argument))}
 }
 
-// strayTruth recognizes --flag false.
-func strayTruth(name string) func(_, argument string) string {
+// strayBool recognizes "--flag false", in which the user has left out the equals sign.
+func strayBool(name string) func(_, argument string) string {
 	return func(_, argument string) string {
 		switch strings.ToLower(argument) {
 		case "true", "yes", "on", "1":

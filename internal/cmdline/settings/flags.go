@@ -94,7 +94,7 @@ func (f *Flags) Int(p *int, def int, flag Flag) {
 func (f *Flags) Bool(p *bool, def bool, flag Flag) {
 	flag.Allowed = "true or false"
 	f.set.BoolVarP(p, flag.Name, flag.Short, def, flag.Usage)
-	f.watch(flag.Name, strayTruth(flag.Name))
+	f.watch(flag.Name, strayBool(flag.Name))
 	f.describe(flag)
 }
 

@@ -22,7 +22,12 @@ type Identity struct {
 // AddFlags adds the identity's flags to f.
 func (i *Identity) AddFlags(f *Flags) {
 	i.AddNameFlags(f)
-	i.addPodFlags(f)
+	f.String(&i.PodName, "", Flag{Name: "pod-name", Usage: "the Pod to label", Default: "$POD_NAME", Allowed: nameAllowed})
+	f.String(&i.PodNamespace, "", Flag{Name: "pod-namespace", Usage: "the namespace of the Pod to label",
+		Default: "$POD_NAMESPACE", Allowed: nameAllowed})
+	f.String(&i.PodUID, "", Flag{Name: "pod-uid",
+		Usage:   "the UID of the Pod to label, so that a new Pod with the same name is not labelled",
+		Default: "$POD_UID", Allowed: "1 to 64 of A-Z a-z 0-9 -"})
 }
 
 // AddNameFlags adds only the flags for the name, for programs that do not label a Pod.
@@ -33,15 +38,6 @@ func (i *Identity) AddNameFlags(f *Flags) {
 	f.String(&i.Cluster, "", Flag{Name: "cluster-name",
 		Usage:   "put before the identity, with a slash, if the candidates of a lock run in several Kubernetes clusters",
 		Allowed: clusterAllowed})
-}
-
-func (i *Identity) addPodFlags(f *Flags) {
-	f.String(&i.PodName, "", Flag{Name: "pod-name", Usage: "the Pod to label", Default: "$POD_NAME", Allowed: nameAllowed})
-	f.String(&i.PodNamespace, "", Flag{Name: "pod-namespace", Usage: "the namespace of the Pod to label",
-		Default: "$POD_NAMESPACE", Allowed: nameAllowed})
-	f.String(&i.PodUID, "", Flag{Name: "pod-uid",
-		Usage:   "the UID of the Pod to label, so that a new Pod with the same name is not labelled",
-		Default: "$POD_UID", Allowed: "1 to 64 of A-Z a-z 0-9 -"})
 }
 
 const (
@@ -67,7 +63,14 @@ func CheckClusterName(name string) error {
 
 // Complete sets the defaults and checks everything.
 func (i *Identity) Complete(f *Flags) error {
-	i.readPodVariables(f)
+	// Pod templates usually set these variables with the downward API.
+	variables := map[string]*string{"POD_NAME": &i.PodName, "POD_NAMESPACE": &i.PodNamespace, "POD_UID": &i.PodUID}
+	for name, p := range variables {
+		if *p == "" {
+			*p = f.Env(name)
+		}
+	}
+
 	for _, check := range []struct {
 		flag, value string
 		pattern     *regexp.Regexp
@@ -85,20 +88,7 @@ func (i *Identity) Complete(f *Flags) error {
 			return f.Reject(check.flag, check.value, f.allowed[check.flag])
 		}
 	}
-	return i.completeName(f)
-}
 
-// readPodVariables reads the variables that Pod templates usually set with the downward API.
-func (i *Identity) readPodVariables(f *Flags) {
-	variables := map[string]*string{"POD_NAME": &i.PodName, "POD_NAMESPACE": &i.PodNamespace, "POD_UID": &i.PodUID}
-	for name, p := range variables {
-		if *p == "" {
-			*p = f.Env(name)
-		}
-	}
-}
-
-func (i *Identity) completeName(f *Flags) error {
 	if i.Name == "" && !f.Given("identity") {
 		i.Name = naming.Identity(i.PodNamespace, i.PodName)
 	}

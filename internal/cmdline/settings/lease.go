@@ -121,7 +121,8 @@ func (l *Lease) completeTimes(f *Flags) error {
 		*field = times.Of(s)
 	}
 	v := given.Check()
-	if l.Unsafe = l.StopBudget < 0 && f.Env(timing.UnsafeVariable) == "1"; l.Unsafe {
+	l.Unsafe = l.StopBudget < 0 && f.Env(timing.UnsafeVariable) == "1"
+	if l.Unsafe {
 		v = given.CheckUnsafe()
 	}
 	if v == nil {

@@ -26,10 +26,11 @@ func (a ipAddress) Type() string       { return "address" }
 
 // RequirePodIP checks that --pod-ip is an address at which other forwarders can reach this one.
 func (f *Flags) RequirePodIP(ip netip.Addr) error {
+	unicast := ip.IsGlobalUnicast() || ip.IsLoopback()
 	switch {
 	case !ip.IsValid():
 		return f.Require(PodIPFlag)
-	case !ip.IsGlobalUnicast() && !ip.IsLoopback(), ip.Is4In6(), ip.Zone() != "":
+	case !unicast, ip.Is4In6(), ip.Zone() != "":
 		return f.Reject(PodIPFlag, ip.String(), "the Pod's own address from status.podIP, such as 10.1.2.3 or fd00::3")
 	}
 	return nil

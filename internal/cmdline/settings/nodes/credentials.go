@@ -33,9 +33,10 @@ func (c *Credentials) addFlags(f *settings.Flags) {
 const fileAllowed = "a file that can be read and is not empty"
 
 func (c *Credentials) check(f *settings.Flags, node Node) error {
-	both := c.username.shared != "" && c.usernameFile.shared != "" ||
-		c.username.own[node.Name] != "" && c.usernameFile.own[node.Name] != ""
-	if name := c.username.of(node); both || name != "" && !settings.IsPrintable(name, settings.MaxName) {
+	bothShared := c.username.shared != "" && c.usernameFile.shared != ""
+	bothOwn := c.username.own[node.Name] != "" && c.usernameFile.own[node.Name] != ""
+	name := c.username.of(node)
+	if bothShared || bothOwn || name != "" && !settings.IsPrintable(name, settings.MaxName) {
 		return f.Reject("username", name, f.Allowed("username"))
 	}
 	for _, file := range []*perNode{&c.usernameFile, &c.passwordFile} {
@@ -49,7 +50,8 @@ func (c *Credentials) check(f *settings.Flags, node Node) error {
 	return nil
 }
 
-// warnings does not name the user, because redis-cli takes a password at that place of a URL.
+// warnings warns about nodes that have a user but no password. It does not name the user, which may
+// really be a password: redis-cli takes one at that place of a URL.
 func (c *Credentials) warnings(nodes []Node) []string {
 	var names []string
 	for _, node := range nodes {
@@ -66,10 +68,12 @@ func (c *Credentials) warnings(nodes []Node) []string {
 
 // Read returns the current user and password for a node. Both may be empty.
 func (c *Credentials) Read(node Node) (username, password string, err error) {
-	if username, err = c.readSecret(c.usernameFile.of(node)); err != nil {
+	username, err = c.readSecret(c.usernameFile.of(node))
+	if err != nil {
 		return "", "", fmt.Errorf("read the user for node %s: %w", node.Name, err)
 	}
-	if password, err = c.readSecret(c.passwordFile.of(node)); err != nil {
+	password, err = c.readSecret(c.passwordFile.of(node))
+	if err != nil {
 		return "", "", fmt.Errorf("read the password for node %s: %w", node.Name, err)
 	}
 	return cmp.Or(node.User, c.username.own[node.Name], username, c.username.shared), password, nil

@@ -67,7 +67,8 @@ func (r *Settings) Complete(f *settings.Flags) (warnings []string, err error) {
 	if len(r.addresses) == 0 {
 		return nil, f.Require("redis")
 	}
-	if r.Nodes, err = ParseList(r.addresses); err != nil {
+	r.Nodes, err = ParseList(r.addresses)
+	if err != nil {
 		if wrong, ok := errors.AsType[*redisnode.AddressError](err); ok {
 			err = f.RejectBecause("redis", wrong.Address, wrong.Reason, redisAllowed)
 		}

@@ -77,8 +77,9 @@ func named(name string, nodes []Node) []Node {
 	other, _ := parseNode(name) // a wrong address has no endpoint
 	return slices.DeleteFunc(slices.Clone(nodes), func(node Node) bool {
 		host, _, _ := net.SplitHostPort(node.Endpoint)
-		return name == "" || !strings.EqualFold(node.Name, name) && !strings.EqualFold(host, name) &&
-			!strings.EqualFold(node.Endpoint, other.Endpoint)
+		matches := strings.EqualFold(node.Name, name) || strings.EqualFold(host, name) ||
+			strings.EqualFold(node.Endpoint, other.Endpoint)
+		return name == "" || !matches
 	})
 }
 
