@@ -33,8 +33,8 @@ type Commands struct {
 
 	permits     []permit // one for each program
 	connections []connection
-	// holds are the programs of a release without permits that have a command. Each one keeps a
-	// request open for as long as its command lives.
+	// holds has each older podlease exec that runs a command. Such a program does not know permits.
+	// Instead, it keeps a request open for as long as its command lives.
 	holds []string
 }
 
@@ -45,8 +45,8 @@ type permit struct {
 	until   time.Duration // the command is dead by then, unless it asks again
 	stopped bool
 
-	// term is the active term in the last reply for this start. termBefore is that of the start before,
-	// until the first reply.
+	// term is the active term in the last reply for this start. termBefore is the term of the previous
+	// start. The first reply for this start clears termBefore.
 	term, termBefore string
 	// interrupted is set if any reply for this start has named no active term. The start then has no term.
 	interrupted bool
@@ -58,7 +58,7 @@ func (p permit) acts(now time.Duration) bool { return !p.stopped && now < p.unti
 type connection struct {
 	program string
 	beats   bool          // the program sends heartbeats
-	heard   time.Duration // the last one
+	heard   time.Duration // when the last heartbeat came
 }
 
 // Grant records that a command lives or is about to start. The caller reads the candidate's state
@@ -72,8 +72,9 @@ func (c *Commands) Grant(now time.Duration, s Start) bool {
 	return p != nil
 }
 
-// Replied records the term that a reply to this start has called active, or an empty one. It reports
-// a restart: the start before has ended although each reply has called the same term active.
+// Replied records the active term in a reply for this start. activeTerm is empty if the candidate
+// is not active. Replied reports whether the command restarts within one term: the previous start
+// has ended, although all its replies had the same active term as this one.
 func (c *Commands) Replied(s Start, activeTerm string) (restart bool) {
 	i := slices.IndexFunc(c.permits, func(p permit) bool { return p.Start == s })
 	if i < 0 {
@@ -101,8 +102,9 @@ func (c *Commands) ConfirmAll(now time.Duration, program string) {
 	c.Confirm(now, Start{program, math.MaxUint64})
 }
 
-// permitOf returns the program's permit, or nil if there is no room. It is for a later start than s
-// if a message has been overtaken.
+// permitOf returns the permit of the program of s, and adds or replaces it for a new start. It
+// returns nil if there is no room. If messages arrive out of order, the permit is for a later start
+// than s.
 func (c *Commands) permitOf(now time.Duration, s Start) *permit {
 	i := slices.IndexFunc(c.permits, func(p permit) bool { return p.Program == s.Program })
 	if i < 0 && len(c.permits) == maxPrograms {
@@ -178,10 +180,10 @@ func (c *Commands) Frozen(now time.Duration) bool {
 }
 
 // OthersRun reports whether a command may run although this program has reported the end of one. A
-// program that is not connected has been restarted, or will be. An empty name is not a podlease exec
-// but the user, who knows.
+// program that is not connected has been restarted, or will be. An empty name means that the user
+// has reported the end, and the candidate trusts that report.
 func (c *Commands) OthersRun(now time.Duration, program string) bool {
-	return program != "" && (c.permitted(now) || len(c.connections) == 0 ||
-		slices.ContainsFunc(c.connections, func(o connection) bool { return o.program != program }) ||
-		slices.ContainsFunc(c.holds, func(other string) bool { return other != program }))
+	otherConnected := slices.ContainsFunc(c.connections, func(o connection) bool { return o.program != program })
+	otherHolds := slices.ContainsFunc(c.holds, func(other string) bool { return other != program })
+	return program != "" && (c.permitted(now) || len(c.connections) == 0 || otherConnected || otherHolds)
 }

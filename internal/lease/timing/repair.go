@@ -36,7 +36,10 @@ func (g Given) repair() Given {
 	}
 	repaired, changes := kept.withTTL(ttl), Given{}
 	for _, s := range allSettings {
-		if d := repaired.Times().Of(s); (g.Has(s) || repaired.Has(s)) && (d != old.Of(s) || s == Quarantine && !g.Has(s)) {
+		d := repaired.Times().Of(s)
+		isSet := g.Has(s) || repaired.Has(s)
+		addsQuarantine := s == Quarantine && !g.Has(s)
+		if isSet && (d != old.Of(s) || addsQuarantine) {
 			changes[s] = d
 		}
 	}

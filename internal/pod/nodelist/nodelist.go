@@ -41,8 +41,8 @@ func (l List) Conflicts(other List) bool {
 		return false
 	}
 	// Two equal values of SameAs prove nothing: a user may have changed the nodes and forgotten it.
-	return !l.HasPrefixOf(other) ||
-		!overlap(l.Nodes, other.Nodes) && !overlap(l.SameAs, other.Nodes) && !overlap(l.Nodes, other.SameAs)
+	shareNodes := overlap(l.Nodes, other.Nodes) || overlap(l.SameAs, other.Nodes) || overlap(l.Nodes, other.SameAs)
+	return !l.HasPrefixOf(other) || !shareNodes
 }
 
 // HasPrefixOf reports whether both lists have the same key prefix.
@@ -62,7 +62,8 @@ func overlap(a, b string) bool {
 	return len(left)+len(right) <= 1
 }
 
-// parse takes an address as it is if only an older release accepts it.
+// parse reads a list of addresses. If only an older release accepts the list, parse uses the text
+// of each address as the name of its node.
 func parse(list string) (out []nodes.Node) {
 	if parsed, err := nodes.ParseList([]string{list}); err == nil {
 		return parsed

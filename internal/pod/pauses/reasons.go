@@ -35,6 +35,8 @@ func ReasonsOf(pod map[string]string) Reasons {
 	return r
 }
 
+// borrows reports whether the controller uses podlease.io/paused to pause an old sidecar in a
+// conflict.
 func (r Reasons) borrows() bool { return r.Conflict != "" && r.oldSidecar }
 
 // OwnKey returns the annotation that has [Reasons.Own].

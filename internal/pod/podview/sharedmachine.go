@@ -17,9 +17,10 @@ type SharedMachine struct {
 	Standby *corev1.Pod
 }
 
-// FindSharedMachine looks at the Pods of one lock. It reports false without a standby, because the
-// user knows that, and if a standby may run in another cluster or namespace. A Pod that still starts
-// on another machine counts as a standby.
+// FindSharedMachine reports whether the holder and all standbys of one lock run on one machine. A
+// Pod that still starts on another machine counts as a standby. The result is false if a standby
+// may run in another cluster or namespace. It is also false without any standby, because the user
+// knows that.
 func FindSharedMachine(pods []*corev1.Pod, roleLabel string) (s SharedMachine, found bool) {
 	pods = slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool {
 		return p.Spec.NodeName == "" || p.DeletionTimestamp != nil || Finished(p) ||

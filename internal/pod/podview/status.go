@@ -22,7 +22,7 @@ type Status struct {
 	Mode string `json:"mode,omitempty"`
 	// App is the name of the app container.
 	App string `json:"app"`
-	// Verdicts is empty if the sidecar needs none.
+	// Verdicts names the containers whose readiness the sidecar must learn from the kubelet.
 	Verdicts Verdicts `json:"verdicts,omitzero"`
 	// Pod is the Pod's name at admission, see [NameOf]. A copy of the Pod has another one.
 	Pod string `json:"pod,omitempty"`
@@ -34,7 +34,8 @@ type Status struct {
 	Conflict bool `json:"conflict,omitempty"`
 	// MeshBypass is true if podlease has excluded the sidecar's port from the Pod's mesh.
 	MeshBypass bool `json:"meshBypass,omitempty"`
-	// Written has checksums of the fields of podlease's containers, for a second call.
+	// Written has checksums of the fields of podlease's containers. The webhook reads them if the
+	// API server calls it again for the same Pod.
 	Written string `json:"written,omitempty"`
 }
 
@@ -48,7 +49,8 @@ func ReadStatus(podAnnotations map[string]string) (s Status, ok bool) {
 // NameOf returns the name of a Pod at admission, or its generateName if it has none yet.
 func NameOf(pod *corev1.Pod) string { return cmp.Or(pod.Name, pod.GenerateName) }
 
-// Verdicts says for which containers the sidecar needs the kubelet's verdict.
+// Verdicts names the containers for which the sidecar needs the kubelet's verdict: ready or
+// unready.
 type Verdicts struct {
 	// Always names the containers with a probe that the sidecar does not run, separated by commas.
 	Always string `json:"always,omitempty"`

@@ -9,13 +9,13 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// DeliveryTime is how much later than another one a kubelet may show an annotation to its sidecar.
-// A planned step-down waits that long after a standby's priority has changed.
+// DeliveryTime is how far two kubelets may lag behind each other in passing annotations to
+// sidecars. A planned step-down waits that long after a standby's priority has changed.
 const DeliveryTime = 2 * time.Second
 
 // Obstacle says why a Pod cannot take over from a working holder. It is empty if the Pod can.
 func Obstacle(pod *corev1.Pod) string {
-	if why := Absence(pod); why != "" || !hasStatuses(pod) {
+	if why := Absence(pod); why != "" || !hasUsableStatuses(pod) {
 		return why
 	}
 	for _, s := range pod.Status.ContainerStatuses {
@@ -47,7 +47,7 @@ func Absence(pod *corev1.Pod) string {
 		return "the Pod is a copy"
 	case pod.Status.Phase != corev1.PodRunning && len(pod.Status.ContainerStatuses) == 0:
 		return "the Pod is Pending"
-	case hasStatuses(pod) && (sidecar.Started == nil || !*sidecar.Started || !ready):
+	case hasUsableStatuses(pod) && (sidecar.Started == nil || !*sidecar.Started || !ready):
 		return "the sidecar is not ready"
 	}
 	return ""
@@ -70,8 +70,10 @@ func ReadyWhenActive(pod *corev1.Pod) bool {
 	return r == annotations.ReadinessActive || r == annotations.ReadinessGate
 }
 
-// hasStatuses is false for a hand-written Pod, whose probes may test the role.
-func hasStatuses(pod *corev1.Pod) bool {
+// hasUsableStatuses reports whether the statuses of the containers show if the Pod can take over.
+// They do not if the user has written the sidecar into the manifest, because the probes may test
+// the role.
+func hasUsableStatuses(pod *corev1.Pod) bool {
 	_, injected := ReadStatus(pod.Annotations)
 	return injected && len(pod.Status.ContainerStatuses) > 0
 }

@@ -47,7 +47,8 @@ func Parse(target string, headers []string) (Target, error) {
 		t.headers, err = parseHeaders(headers)
 		return t, err
 	case "tcp", "grpc", "grpcs":
-		if !isHostPort(u) || (u.Scheme == "tcp" && u.Path != "" && u.Path != "/") {
+		hasPath := u.Path != "" && u.Path != "/"
+		if !isHostPort(u) || u.Scheme == "tcp" && hasPath {
 			return Target{}, fmt.Errorf("%q: %w", target, ErrTarget)
 		}
 		if len(headers) > 0 {
@@ -125,8 +126,9 @@ func (t Target) Check(ctx context.Context) error {
 	if status, ok := errors.AsType[*StatusError](err); err == nil || ok && status.code >= http.StatusInternalServerError {
 		return err
 	}
-	if local := t.check(ctx); local == nil || Refused(err) {
-		return local
+	loopbackErr := t.check(ctx)
+	if loopbackErr == nil || Refused(err) {
+		return loopbackErr
 	}
 	return err
 }
