@@ -50,7 +50,7 @@ func specsOfHandOvers() {
 		v.expectExclusion()
 	}, SpecTimeout(3*timeout))
 
-	It("another Pod is active within 1.5 s after the deletion of the active Pod", func(ctx context.Context) {
+	It("a deletion hands over within 1.5 s, or within 3.5 s if the end looks forced", func(ctx context.Context) {
 		w := workload{ns, "deleted"}
 		w.deploy(ctx, 3, "inject", "true")
 		w.serve(ctx)
