@@ -119,7 +119,8 @@ func (t *tool) adopt(ctx context.Context, flags *settings.Flags, o *adoptOptions
 	if key, _ := podsettings.Find(annotations.StopSignal); o.wish.StopSignal != "" && key.Check(o.wish.StopSignal) != nil {
 		return flags.Reject("stop-signal", o.wish.StopSignal, flags.Allowed("stop-signal"))
 	}
-	if o.wish.FirstRollout = adopt.Rollout(o.method); o.mode != annotations.Auto {
+	o.wish.FirstRollout = adopt.Rollout(o.method)
+	if o.mode != annotations.Auto {
 		o.wish.Mode = o.mode
 	}
 	o.wish.Accept = strings.Fields(strings.ReplaceAll(strings.Join(o.accepted, " "), ",", " "))
@@ -148,12 +149,12 @@ func readImage(
 ) ([]adopt.ImageConfig, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the registry has not answered within %v", limit))
 	defer cancel()
-	return until(ctx, func() ([]adopt.ImageConfig, error) { return imageconfig.Read(ctx, image, architectures) })
+	return callOrCancel(ctx, func() ([]adopt.ImageConfig, error) { return imageconfig.Read(ctx, image, architectures) })
 }
 
-// until stops waiting for a call that no context can interrupt: a read from a pipe, or a helper
-// program for credentials. The call then ends with the process.
-func until[T any](ctx context.Context, call func() (T, error)) (T, error) {
+// callOrCancel runs a call that no context can interrupt, such as a read from a pipe or a helper program
+// for credentials. It returns when ctx ends, and the call then runs on until the process exits.
+func callOrCancel[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error

@@ -76,7 +76,8 @@ func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []
 	return f, err
 }
 
-// readCluster needs the Services, because a plan without them could cut clients off.
+// readCluster reads the workload and the objects beside it. It fails if it cannot read the
+// Services, because a plan without them could cut clients off.
 func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f adopt.Facts, err error) {
 	k, err := connect(o.Config, "give a manifest in --filename")
 	if err != nil {
@@ -98,13 +99,15 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 		apps("deployments"), apps("statefulsets"), apps("daemonsets"),
 	} {
 		objects, err := k.Objects(ctx, kind, namespace)
-		if f.Beside = append(f.Beside, objects...); err != nil {
+		f.Beside = append(f.Beside, objects...)
+		if err != nil {
 			f.Unread = append(f.Unread, err)
 		}
 	}
 	if d, ok := f.Workload.(*appsv1.Deployment); ok {
 		rollouts, err := readRollouts(ctx, k, d)
-		if f.Beside = append(f.Beside, rollouts...); err != nil {
+		f.Beside = append(f.Beside, rollouts...)
+		if err != nil {
 			f.Unread = append(f.Unread, err)
 		}
 	}
@@ -140,7 +143,7 @@ func (o *adoptOptions) readFiles(ctx context.Context) (objects []metav1.Object, 
 		files = append(files, found...)
 	}
 	for _, file := range files {
-		read, err := until(ctx, func() ([]metav1.Object, error) { return manifest.ReadFile(ctx, file) })
+		read, err := callOrCancel(ctx, func() ([]metav1.Object, error) { return manifest.ReadFile(ctx, file) })
 		if err != nil {
 			return nil, rejectFile(file, err)
 		}
@@ -173,7 +176,8 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 	return f, nil
 }
 
-// skips reports whether the object is a hook of Helm, which counts only by its name.
+// skips reports whether the object is a hook of Helm. adopt considers a hook only if the user names
+// it.
 func (n workloadName) skips(object metav1.Object) bool {
 	return n.name == "" && object.GetAnnotations()["helm.sh/hook"] != ""
 }

@@ -84,8 +84,8 @@ func writeSteps(w io.Writer, title string, steps []adopt.Step) error {
 	return nil
 }
 
-// writeValues gives each value but the annotations one line. As a block, a spread constraint alone
-// would need nine.
+// writeValues prints each value in one line, except the annotations. As a YAML block, a spread
+// constraint alone would need nine lines.
 func writeValues(w io.Writer, indent string, values adopt.Tree) error {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if key == adopt.AnnotationsValue {

@@ -70,7 +70,7 @@ func (t *tool) pause(ctx context.Context, k *cluster.Cluster, scope cluster.Scop
 	case shared && !watched:
 		_, err = fmt.Fprintf(t.Stderr, "warning: a candidate in another cluster or namespace may hold lock %s: "+
 			"pause it there too; to see the holder, you need to reach the sidecars through pods/proxy\n", lock)
-	case notRecorded != nil:
+	case notRecorded != nil: // the warning above has said how long the pause lasts
 	case shared:
 		_, err = fmt.Fprintf(t.Stdout, "these Pods stay paused until you run %s resume %s; no other candidate has "+
 			"taken over so far: if other clusters or namespaces share the lock, pause it there too\n", t.name, lock)

@@ -131,7 +131,11 @@ func (o *statusOptions) source(flags *settings.Flags, names []string) (
 		}
 	}
 	if o.redis.Given() {
-		return o.fromRedis(flags, names)
+		servers, err := o.open(flags)
+		if err != nil {
+			return nil, nil, err
+		}
+		return func(ctx context.Context) (report, error) { return o.askRedis(ctx, servers, names) }, servers.Close, nil
 	}
 	if len(names) > 1 {
 		return nil, nil, &settings.Error{Text: fmt.Sprintf(

@@ -81,17 +81,6 @@ type labelledPod struct {
 	Agrees bool `json:"agrees"`
 }
 
-// fromRedis returns a function that asks the Redis nodes. The caller must call end.
-func (o *statusOptions) fromRedis(flags *settings.Flags, locks []string) (
-	collect func(context.Context) (report, error), end func(), err error,
-) {
-	servers, err := o.open(flags)
-	if err != nil {
-		return nil, nil, err
-	}
-	return func(ctx context.Context) (report, error) { return o.askRedis(ctx, servers, locks) }, servers.Close, nil
-}
-
 func (o *statusOptions) askRedis(ctx context.Context, servers *survey.Nodes, locks []string) (report, error) {
 	var candidates []cluster.Candidate
 	if o.Namespace != "" || o.All {
