@@ -21,7 +21,7 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// Facts are what a cluster or a manifest says.
+// Facts are the objects that adopt has read from a cluster or from a manifest.
 type Facts struct {
 	// Workload is of a kind that [review.AsWorkload] knows.
 	Workload metav1.Object
@@ -45,7 +45,7 @@ type Facts struct {
 	ImageError error
 }
 
-// Wish has the user's own choices. Decide chooses what is empty.
+// Wish has the user's own choices. Decide chooses a value for each empty field.
 type Wish struct {
 	Mode, Container string
 	// Command and StopSignal are values of the annotations with these names.
@@ -54,7 +54,7 @@ type Wish struct {
 	// of a chart that may have the same annotations.
 	Accept       []string
 	FirstRollout Rollout
-	// Check asks for blockers unless the workload uses podlease as it should.
+	// Check makes it a blocker if the workload does not use podlease correctly.
 	Check bool
 }
 
@@ -95,10 +95,11 @@ type planner struct {
 	// today is the workload as it is, with the app container that the plan chooses.
 	today    review.Workload
 	shape    shape
-	services []*corev1.Service // that select the Pods today
+	services []*corev1.Service // the Services that select the Pods today
 	clients  []link
 	reach    reach
-	// parts are those of each standby, and open those that keep the steps from adding a replica.
+	// parts are the parts that each standby would have. open has those that the user has not
+	// accepted, and they keep the steps from adding a replica.
 	parts, open []review.Part
 	// addsAffinity means that the steps keep all Pods on one machine, for a ReadWriteOnce claim.
 	addsAffinity bool
@@ -116,7 +117,7 @@ type planner struct {
 
 // Decide makes the plan for a workload.
 func Decide(facts Facts, wish Wish) Plan {
-	p := begin(facts, wish)
+	p := newPlanner(facts, wish)
 	p.warnAboutInput()
 	if wish.Check && !p.usesPodlease() {
 		p.Mode, p.Why, p.Patch = "", "its Pod template has no "+annotations.Mode, Tree{}
@@ -130,26 +131,26 @@ func Decide(facts Facts, wish Wish) Plan {
 	p.chooseCommand()
 	p.Patch = p.annotationPatch()
 	if p.usesPodlease() {
-		p.complete()
+		p.planForAdopted()
 	} else {
 		p.checkShape()
 		p.weighParts()
 		p.planSteps()
 		p.planWayBack()
-		p.sayGain()
-		p.advise()
+		p.describeGain()
+		p.addOptionalSteps()
 		p.warnAboutSurroundings()
 	}
 	p.openPorts()
-	p.askWebhook()
+	p.runWebhookChecks()
 	if len(p.Blockers) > 0 {
 		p.Steps, p.Optional, p.WayBack, p.Gain, p.GainText = []Step{}, []Step{}, []Step{}, "", ""
 	}
 	return p.Plan
 }
 
-// complete is for a workload that already uses podlease.
-func (p *planner) complete() {
+// planForAdopted checks a workload that already uses podlease, and plans the steps that it still lacks.
+func (p *planner) planForAdopted() {
 	p.checkTwins()
 	p.checkCommand()
 	switch {
@@ -165,8 +166,8 @@ func (p *planner) complete() {
 	}
 }
 
-// begin makes the choices that do not depend on the image.
-func begin(facts Facts, wish Wish) *planner {
+// newPlanner returns a planner that has made all choices that do not depend on the image.
+func newPlanner(facts Facts, wish Wish) *planner {
 	p := &planner{Facts: facts, wish: wish, shape: shapeOf(facts.Workload)}
 	p.today, _ = review.AsWorkload(facts.Workload)
 	p.Plan = Plan{
@@ -191,7 +192,8 @@ func begin(facts Facts, wish Wish) *planner {
 	if wish.Check {
 		return p
 	}
-	if p.appUnknown = !p.chooseApp(); p.appUnknown {
+	p.appUnknown = !p.chooseApp()
+	if p.appUnknown {
 		return p
 	}
 	p.clients = p.findClients()
@@ -237,8 +239,8 @@ func (p *planner) afterSteps() (review.Workload, review.Cluster) {
 	return w, cluster
 }
 
-// askWebhook runs the webhook's checks on the result of the steps.
-func (p *planner) askWebhook() {
+// runWebhookChecks runs the webhook's checks on the result of the steps.
+func (p *planner) runWebhookChecks() {
 	w, cluster := p.afterSteps()
 	result := review.CheckOffline(w, cluster)
 	switch {
@@ -259,15 +261,15 @@ func (p *planner) askWebhook() {
 	}
 }
 
-// omits reports whether a finding repeats the plan's parts, or is about a Service that a whole chart
-// does not have.
+// omits reports whether the plan leaves a finding out. It does so if the plan already lists the
+// finding as a part, or if the finding is about a Service and the chart has none.
 func (p *planner) omits(f podplan.Finding) bool {
 	weighsParts := !p.usesPodlease() || len(p.acceptedParts()) > 0
 	return f.Kind == podplan.PartInStandby && weighsParts ||
 		f.Kind == podplan.TrialGap && p.Helm != nil && len(p.services) == 0
 }
 
-// warnAboutForwarderCPU names a limit that the user has not chosen.
+// warnAboutForwarderCPU warns if the forwarder gets a CPU limit that the user has not chosen.
 func (p *planner) warnAboutForwarderCPU(injected *corev1.Pod) {
 	forwarder := podview.Named(injected.Spec.InitContainers, podview.ForwarderName)
 	if forwarder == nil || p.today.Template.Annotations[annotations.ForwardCPU] != "" {
@@ -279,7 +281,8 @@ func (p *planner) warnAboutForwarderCPU(injected *corev1.Pod) {
 	}
 }
 
-// likeliestNamespace guesses if a manifest names none. The name of a lock needs one.
+// likeliestNamespace returns the workload's namespace. It guesses one if the manifest names none,
+// because the name of a lock needs a namespace.
 func (p *planner) likeliestNamespace() string {
 	ofLock, _, _ := strings.Cut(p.today.Template.Annotations[annotations.Lock], "/")
 	if len(validation.IsDNS1123Label(ofLock)) > 0 {

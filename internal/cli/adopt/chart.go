@@ -38,8 +38,9 @@ func (p *planner) planChart() {
 	p.addStandbyToChart()
 }
 
-// saveValues is the first step. Only several Pods of which one is Ready need a value beside the
-// annotations, because the webhook refuses a rollout that could never end.
+// saveValues adds the first step, which writes the values to a file. Usually these are only the
+// annotations. A workload with several Pods of which only one is Ready also needs a strategy,
+// because the webhook refuses a rollout that could never end.
 func (p *planner) saveValues() {
 	values := Tree{AnnotationsValue: maps.Clone(p.Annotations)}
 	p.assume(p.workload(), p.Patch)
@@ -59,9 +60,10 @@ func (p *planner) needsUnreadyLimit() bool {
 	return p.gated() && p.shape.deployment != nil && !p.shape.recreates()
 }
 
-// endPods leaves the next upgrade without a conflict. kubectl scale to 0 takes the field from its
-// manager and gives it to none, while after a patch, even under Helm's name, Helm 4 would refuse to
-// set it. A DaemonSet has no replicas, and Helm creates a missing object again.
+// endPods returns a step that ends all Pods, and causes no conflict in the next helm upgrade. It
+// uses kubectl scale, which leaves the field replicas without a manager. After a patch, even under
+// Helm's name, Helm 4 would refuse to set that field. A DaemonSet has no replicas, so the step
+// deletes it, and Helm creates it again.
 func (p *planner) endPods(text string) Step {
 	var commands []string
 	if p.shape.deletesClaims() {
@@ -76,8 +78,9 @@ func (p *planner) endPods(text string) Step {
 	return Step{Text: text, Commands: append(commands, stop, p.awaitPods("--for=delete"))}
 }
 
-// scaleUp follows the upgrade after endPods, because a chart that renders no replicas leaves them at
-// 0. Otherwise the command changes nothing. Only a rendered chart shows which is the case.
+// scaleUp returns the command that restores the replicas after endPods and the upgrade. A chart
+// that renders no replicas would leave them at 0, and for other charts the command changes nothing.
+// Only a rendered chart shows whether the command is needed.
 func (p *planner) scaleUp() []string {
 	if p.shape.daemonSet != nil || p.shape.namesReplicas && p.Workload.GetUID() == "" {
 		return nil
@@ -105,8 +108,9 @@ func (p *planner) addStandbyToChart() {
 	}
 }
 
-// standbyStep is an upgrade of its own, because the webhook adds no Pod to a template whose app runs.
-// It has all annotations: of two blocks with one key in a file, Helm would read only the last.
+// standbyStep returns the step that adds a standby. It is a separate upgrade, because the webhook
+// adds no Pod while the old Pods run their app without a lease. The step repeats all annotations,
+// because Helm reads only the last of two blocks with the same key.
 func (p *planner) standbyStep(text string) Step {
 	added := Tree{annotations.Standbys: "1"}
 	p.assume(p.workload(), nest("spec.template.metadata.annotations", added))
@@ -126,7 +130,7 @@ func (p *planner) standbyNeeds() (needs []Step) {
 		needs = append(needs, p.setValues("spec", Tree{"strategy": p.strategy(2)},
 			"Let a rollout go on with one Ready Pod. Without that, podlease refuses a standby, which is never Ready."))
 	}
-	if links := p.needNames(); p.reach == byForwarder && len(links) > 0 {
+	if links := p.linksToName(); p.reach == byForwarder && len(links) > 0 {
 		p.checkOtherPods(links)
 		p.retarget(links)
 		needs = append(needs, byHand("Set %s. Without that, standbys may refuse clients.%s",
@@ -140,7 +144,8 @@ func (p *planner) standbyNeeds() (needs []Step) {
 	return needs
 }
 
-// setValues assumes that the chart's values have the names of the fields below path.
+// setValues returns a step that sets the fields below path. It assumes that the chart's values have
+// the same names as the fields.
 func (p *planner) setValues(path string, fields Tree, text string) Step {
 	p.assume(p.workload(), nest(path, fields))
 	return Step{Text: text, Values: fields, Commands: []string{}}
@@ -151,7 +156,7 @@ func byHand(format string, args ...any) Step {
 }
 
 // adviseOnChart lists what needs another value than the annotations, with the cost of leaving it out.
-// It comes after sayGain, which must count only the steps.
+// It comes after describeGain, which must count only the steps.
 func (p *planner) adviseOnChart() {
 	advise := func(step Step) { p.Optional = append(p.Optional, step) }
 	switch {
@@ -193,8 +198,9 @@ func (p *planner) adviseOnChart() {
 	}
 }
 
-// leaveChart is the way back. The upgrade restores the replicas of the chart.
-func (p *planner) leaveChart() []Step {
+// wayBackForChart returns the steps that remove podlease from a release. The upgrade restores the
+// replicas of the chart.
+func (p *planner) wayBackForChart() []Step {
 	upgrade := p.helm("upgrade", "--reset-values") // without any value, Helm would reuse the last ones
 	switch {
 	case p.shape.job != nil:

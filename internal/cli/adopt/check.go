@@ -10,9 +10,9 @@ import (
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
-// object reports a problem of a workload that has podlease's annotations. The user may know better,
-// so it is a blocker only with Wish.Check.
-func (p *planner) object(format string, args ...any) {
+// warnOrBlock reports a problem of a workload that already has podlease's annotations. The problem is a
+// blocker with Wish.Check. Otherwise it is a warning, because the user may know better.
+func (p *planner) warnOrBlock(format string, args ...any) {
 	if p.wish.Check {
 		p.block(format, args...)
 	} else {
@@ -54,7 +54,7 @@ func (p *planner) twins() []review.Workload {
 
 func (p *planner) checkTwins() {
 	for _, twin := range p.twins() {
-		p.object("%s %s has the same annotations, so podlease would also let only one of its Pods work: find a value "+
+		p.warnOrBlock("%s %s has the same annotations, so podlease would also let only one of its Pods work: find a value "+
 			"that the chart gives only to %s %s, or give --accept=%s if you want that",
 			twin.Kind, twin.Name, p.Kind, p.Name, targetOf(twin))
 	}
@@ -88,15 +88,15 @@ func (p *planner) checkCommand() {
 		}
 		return
 	case len(p.Image) == 0:
-		p.object("adopt cannot compare %s with the image %s: %v", annotations.Command, image, p.ImageError)
+		p.warnOrBlock("adopt cannot compare %s with the image %s: %v", annotations.Command, image, p.ImageError)
 	}
 	for _, config := range p.Image {
-		want := literally(p.commandOf(config))
+		want := escapeVariables(p.commandOf(config))
 		if len(want) == 0 && len(p.today.App.Args) > 0 {
-			want = startsArgs
+			want = envCommand
 		}
 		if !slices.Equal(has, want) {
-			p.object("%s is %s, but the image %s starts %s: update the annotation, or give your own command in --command",
+			p.warnOrBlock("%s is %s, but the image %s starts %s: update the annotation, or give your own command in --command",
 				annotations.Command, value, image, compactJSON(append([]string{}, want...)))
 			return
 		}

@@ -43,7 +43,7 @@ type podPort struct {
 	container string
 	// declared is the index in the container's ports, or -1.
 	declared int
-	// sharing is that of the mode server.
+	// sharing says whether a standby's forwarder would listen at this number in the mode server.
 	sharing podplan.Sharing
 }
 
@@ -75,8 +75,9 @@ func (l link) obstacle() string {
 
 func (l link) defeatsForwarder() bool { return l.obstacle() != "" }
 
-// forMetrics also looks at the Service's name, because operators call their port for metrics https.
-// The name of a Service's only port outranks that of the container's port.
+// forMetrics reports whether a link serves metrics. It also looks at the Service's name, because
+// operators call their port for metrics https. If a Service has only one port, that port's name
+// outranks the name of the container's port.
 func (p *planner) forMetrics(l link) bool {
 	name := strings.TrimSuffix(l.service.Name, "-service")
 	outranked := len(l.service.Spec.Ports) == 1 && l.port().Name != ""
@@ -98,7 +99,8 @@ func (p *planner) links() (links []link) {
 	return links
 }
 
-// findClients omits headless Services beside another one, which then decides the mode.
+// findClients returns the links that clients use. It omits headless Services if there is another
+// Service, which then decides the mode.
 func (p *planner) findClients() []link {
 	clients := slices.DeleteFunc(p.links(), p.forMetrics)
 	if direct := slices.DeleteFunc(slices.Clone(clients), link.headless); len(direct) > 0 {
@@ -107,7 +109,8 @@ func (p *planner) findClients() []link {
 	return clients
 }
 
-// podPortOf gives a number that no container declares to the app.
+// podPortOf returns the port in the Pod to which a Service's port leads. It assumes that a number
+// belongs to the app if no container declares it.
 func (p *planner) podPortOf(port corev1.ServicePort) (podPort, bool) {
 	pod := p.today.Pod.Spec
 	number, named := cmp.Or(port.TargetPort.IntVal, port.Port), port.TargetPort.Type == intstr.String
@@ -193,8 +196,8 @@ func (p *planner) forwarded() []link {
 	})
 }
 
-// sharers returns the other workloads whose Pods serve behind a Service.
-func (p *planner) sharers(s *corev1.Service) (others []review.Workload) {
+// otherWorkloads returns the other workloads whose Pods serve behind a Service.
+func (p *planner) otherWorkloads(s *corev1.Service) (others []review.Workload) {
 	for _, o := range p.Beside {
 		other, ok := review.AsWorkload(o)
 		if f, isForeign := o.(*manifest.Foreign); isForeign {
@@ -203,7 +206,8 @@ func (p *planner) sharers(s *corev1.Service) (others []review.Workload) {
 			})
 			other.Kind = f.Kind
 		}
-		if ok && !shapeOf(o).batch() && (other.Kind != p.Kind || other.Name != p.Name) &&
+		isThis := other.Kind == p.Kind && other.Name == p.Name
+		if ok && !shapeOf(o).batch() && !isThis &&
 			len(other.Services(review.Cluster{Services: []*corev1.Service{s}})) > 0 {
 			others = append(others, other)
 		}

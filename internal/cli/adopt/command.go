@@ -26,9 +26,10 @@ type ImageConfig struct {
 // ImageToRead returns the image whose configuration [Decide] needs, or an empty string. It also
 // returns the architectures on which the Pods can run with podlease.
 func ImageToRead(facts Facts, wish Wish) (image string, architectures []string) {
-	p := begin(facts, wish)
+	p := newPlanner(facts, wish)
 	needed := p.lacksCommand() || p.lacksStopSignal() || p.copiesCommand()
-	if !needed || p.appUnknown || wish.Command != "" || wish.Check && !p.usesPodlease() {
+	checkFails := wish.Check && !p.usesPodlease()
+	if !needed || p.appUnknown || wish.Command != "" || checkFails {
 		return "", nil
 	}
 	if only := p.today.Pod.Spec.NodeSelector[corev1.LabelArchStable]; only != "" {
@@ -42,8 +43,9 @@ func (p *planner) lacksCommand() bool {
 		p.today.Template.Annotations[annotations.Command] == "" && p.Annotations[annotations.Command] == ""
 }
 
-// lacksStopSignal ignores the container's command, because the runtime sends the image's stop signal
-// to any command.
+// lacksStopSignal reports whether only the image can say which signal stops the app. That is so
+// even if the container has a command, because the runtime sends the image's stop signal to any
+// command.
 func (p *planner) lacksStopSignal() bool {
 	app := p.today.App
 	return p.stopsStandbys() && app != nil && (app.Lifecycle == nil || app.Lifecycle.StopSignal == nil) &&
@@ -89,8 +91,8 @@ func (p *planner) command() []string {
 	return slices.Concat(podsettings.ParseCommand(value), app.Args)
 }
 
-// startsArgs is the command for an image without an entrypoint.
-var startsArgs = []string{"env"}
+// envCommand is the command for an image without an entrypoint.
+var envCommand = []string{"env"}
 
 func (p *planner) useImage(first ImageConfig) {
 	app, command := p.today.App, p.commandOf(first)
@@ -106,17 +108,17 @@ func (p *planner) useImage(first ImageConfig) {
 		p.askForCommand("its image has none either")
 		return
 	case len(command) == 0:
-		command = startsArgs
+		command = envCommand
 		p.warn("the image has no entrypoint, so the command env starts the container's args: " +
 			"if the image lacks env, move the args to the container's command")
 	}
-	p.set(annotations.Command, compactJSON(literally(command)))
+	p.set(annotations.Command, compactJSON(escapeVariables(command)))
 	p.warn("%s is a copy from the image: run adopt with --check when you update the image",
 		annotations.Command)
 }
 
-// commandOf follows the runtime: a container's args replace the image's Cmd, and ENTRYPOINT [""]
-// means none.
+// commandOf returns the words of an image's command that the runtime would use. A container's args
+// replace the image's Cmd, and ENTRYPOINT [""] means that the image has no entrypoint.
 func (p *planner) commandOf(c ImageConfig) []string {
 	if slices.Equal(c.Entrypoint, []string{""}) {
 		c.Entrypoint = nil
@@ -143,8 +145,8 @@ func processOne(command []string) string {
 	return ""
 }
 
-// literally escapes the words of an image. In a command, Kubernetes would replace $(NAME) and $$.
-func literally(words []string) (escaped []string) {
+// escapeVariables escapes the words of an image. In a command, Kubernetes would replace $(NAME) and $$.
+func escapeVariables(words []string) (escaped []string) {
 	escape := strings.NewReplacer("$$", "$$$$", "$(", "$$(")
 	for _, word := range words {
 		escaped = append(escaped, escape.Replace(word))

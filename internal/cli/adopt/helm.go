@@ -12,8 +12,9 @@ const (
 	releaseNamespace = "meta.helm.sh/release-namespace"
 )
 
-// ValuesFile has the values of all steps so far. It stands beside the user's own file, so the way
-// back only leaves it out. With --reuse-values, no upgrade could remove a value again.
+// ValuesFile is the file for the values of all steps. It is separate from the user's own file, so
+// an upgrade without it removes podlease. With --reuse-values, no upgrade could remove a value
+// again.
 const ValuesFile = "podlease.yaml"
 
 // AnnotationsValue is the usual key of a chart's value for the annotations of its Pods.

@@ -51,21 +51,23 @@ func (p *planner) patch(t target, patch Tree) string {
 	return p.kubectl("patch", string(t), "--type=merge", "-p", compactJSON(patch))
 }
 
-// merge is patch for the steps to podlease, which change the future.
+// merge returns the command for a merge patch, and also applies the patch to p.future.
 func (p *planner) merge(t target, patch Tree) string {
 	p.assume(t, patch)
 	return p.patch(t, patch)
 }
 
-// assume changes the future as a merge patch would.
+// assume applies a merge patch to p.future.
 func (p *planner) assume(t target, patch Tree) {
-	p.foresee(t, func(object []byte) ([]byte, error) { return jsonpatch.MergePatch(object, []byte(compactJSON(patch))) })
+	p.patchFuture(t, func(object []byte) ([]byte, error) {
+		return jsonpatch.MergePatch(object, []byte(compactJSON(patch)))
+	})
 }
 
 // edit returns the command for a JSON patch, which can change one element of a list.
 func (p *planner) edit(t target, changes []change) string {
 	body := compactJSON(changes)
-	p.foresee(t, func(object []byte) ([]byte, error) {
+	p.patchFuture(t, func(object []byte) ([]byte, error) {
 		patch, err := jsonpatch.DecodePatch([]byte(body))
 		if err != nil {
 			return nil, err
@@ -75,8 +77,9 @@ func (p *planner) edit(t target, changes []change) string {
 	return p.kubectl("patch", string(t), "--type=json", "-p", body)
 }
 
-// foresee applies a patch to the future, so the webhook's checks see what the commands make.
-func (p *planner) foresee(t target, patch func([]byte) ([]byte, error)) {
+// patchFuture applies a patch to an object in p.future, so that the webhook's checks see the result of
+// the commands.
+func (p *planner) patchFuture(t target, patch func([]byte) ([]byte, error)) {
 	before, checked := p.future[t]
 	if !checked {
 		return

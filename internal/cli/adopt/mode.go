@@ -65,7 +65,8 @@ func (p *planner) likeliestMode() (mode, why string) {
 	return annotations.ModeServer, fmt.Sprintf("Service %s sends clients to the Pods", service)
 }
 
-// scalesOut describes Pods that share the load. Two replicas may only be for availability.
+// scalesOut says why the Pods seem to share the load, or returns an empty string. Two replicas do
+// not count, because they may exist only for availability.
 func (p *planner) scalesOut() string {
 	switch {
 	case p.autoscaler() != nil && p.autoscaler().Spec.MaxReplicas > 2:
@@ -103,7 +104,8 @@ func (p *planner) chooseApp() bool {
 	case len(p.today.Guess()) == 0:
 		return true
 	default:
-		if name = p.likeliestApp(); name == "" {
+		name = p.likeliestApp()
+		if name == "" {
 			p.block("adopt cannot tell which container is the app, and podlease stops no other one: "+
 				"give one of %s in --container", strings.Join(own, ", "))
 			return false

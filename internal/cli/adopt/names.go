@@ -11,9 +11,11 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// needNames returns the forwarded links with a number as their targetPort, at which a standby may not
+// linksToName returns the forwarded links with a number as their targetPort, at which a standby may not
 // answer.
-func (p *planner) needNames() []link { return numbered(slices.DeleteFunc(p.forwarded(), link.shared)) }
+func (p *planner) linksToName() []link {
+	return numbered(slices.DeleteFunc(p.forwarded(), link.shared))
+}
 
 // numbered returns the links whose targetPort is a number, each with the future name of its port.
 func numbered(links []link) (found []link) {
@@ -26,10 +28,11 @@ func numbered(links []link) (found []link) {
 	return found
 }
 
-// targetNames makes the Services lead to the forwarder as soon as a Pod has one. It waits first,
-// because a Service drops each Pod that lacks the name in its targetPort.
+// targetNames adds the steps that let the Services lead to the forwarder as soon as a Pod has one.
+// The steps first wait for the rollout, because a Service drops each Pod that lacks the port name
+// in its targetPort.
 func (p *planner) targetNames() {
-	links := p.needNames()
+	links := p.linksToName()
 	if len(links) == 0 {
 		return
 	}
@@ -42,14 +45,15 @@ func (p *planner) targetNames() {
 		append([]string{p.awaitRollout()}, p.retarget(links)...)...)
 }
 
-// suggestNames is for the numbers at which standbys do answer. The forwarder must leave such a port
-// to an app that starts. It gives no advice on a Service that other workloads use too.
+// suggestNames advises a named targetPort where standbys already answer at the port's number. The
+// name is still better, because the forwarder must free the number while the app starts. It gives
+// no advice on a Service that other workloads use too.
 func (p *planner) suggestNames() {
 	if p.reach != byForwarder {
 		return
 	}
 	links := numbered(slices.DeleteFunc(p.forwarded(), func(l link) bool {
-		return !l.shared() || len(p.sharers(l.service)) > 0
+		return !l.shared() || len(p.otherWorkloads(l.service)) > 0
 	}))
 	if len(links) > 0 {
 		step := byHand("Set %s. With the number, the next active Pod refuses its share of the clients until its app "+
@@ -124,7 +128,7 @@ func lowPortAdvice(links []link) string {
 // checkOtherPods finds workloads that a change of the links' Services would drop from them.
 func (p *planner) checkOtherPods(links []link) {
 	for _, l := range links {
-		for _, other := range p.sharers(l.service) {
+		for _, other := range p.otherWorkloads(l.service) {
 			if _, port := podplan.NamedPort(other.Pod, l.name); port == nil || port.ContainerPort != l.number {
 				p.block("Service %s also selects the Pods of %s %s, and needs a name as its targetPort: "+
 					"name port %d %q there too", l.service.Name, other.Kind, other.Name, l.number, l.name)

@@ -9,7 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// openEgress comes first, because a policy can keep all new Pods from Redis.
+// openEgress adds a step for NetworkPolicies that limit the Pods' egress. It is the first step,
+// because such a policy can keep all new Pods from reaching Redis.
 func (p *planner) openEgress() {
 	var names []string
 	for _, policy := range all[*networkingv1.NetworkPolicy](p.Beside) {

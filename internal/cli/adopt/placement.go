@@ -16,9 +16,9 @@ func (p *planner) canShareMachine() bool {
 		return slices.ContainsFunc(c.Ports, func(port corev1.ContainerPort) bool { return port.HostPort != 0 })
 	}
 	mustSpread := func(c corev1.TopologySpreadConstraint) bool { return c.WhenUnsatisfiable != corev1.ScheduleAnyway }
-	return p.shape.daemonSet == nil &&
-		!slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), hasHostPort) &&
-		!slices.ContainsFunc(spec.TopologySpreadConstraints, mustSpread) && !p.repelsItself()
+	usesHostPort := slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), hasHostPort)
+	keptApart := slices.ContainsFunc(spec.TopologySpreadConstraints, mustSpread) || p.repelsItself()
+	return p.shape.daemonSet == nil && !usesHostPort && !keptApart
 }
 
 // placement returns fields of the Pod's spec that say where standbys run, and a sentence about them.
@@ -43,17 +43,23 @@ func (p *planner) affinity() Tree {
 	return nest("affinity.podAffinity", Tree{"requiredDuringSchedulingIgnoredDuringExecution": terms})
 }
 
-// lacksSpread is false if the user has already said how the Pods relate to one another.
+// lacksSpread reports whether the plan should spread the Pods over machines. It should not if the
+// user has already placed the Pods, or if a volume may tie them to one machine.
 func (p *planner) lacksSpread() bool {
 	spec := p.today.Pod.Spec
 	byMachine := func(c corev1.TopologySpreadConstraint) bool { return c.TopologyKey == corev1.LabelHostname }
-	return !p.shape.batch() && p.finalReplicas() > 1 && !p.today.OnOneMachine() &&
-		!slices.ContainsFunc(spec.TopologySpreadConstraints, byMachine) && !p.repelsItself() &&
-		!slices.ContainsFunc(p.open, harms(review.NeedsAffinity, review.MayNotMount))
+	if p.shape.batch() || p.finalReplicas() <= 1 {
+		return false
+	}
+	placedByUser := p.today.OnOneMachine() || slices.ContainsFunc(spec.TopologySpreadConstraints, byMachine) ||
+		p.repelsItself()
+	tiedByVolume := slices.ContainsFunc(p.open, hasHarm(review.NeedsAffinity, review.MayNotMount))
+	return !placedByUser && !tiedByVolume
 }
 
-// spread leaves no Pod Pending. It counts only the Pods of one revision, or else the old Pods of a
-// rollout would push all new ones to the same machine.
+// spread returns a spread constraint that leaves no Pod Pending. The constraint counts only the
+// Pods of one revision, or else the old Pods of a rollout would push all new ones to the same
+// machine.
 func (p *planner) spread() Tree {
 	added := corev1.TopologySpreadConstraint{
 		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,

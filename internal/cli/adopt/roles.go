@@ -27,8 +27,8 @@ func (p *planner) linksOf(s *corev1.Service) []link {
 // Service for each of its ports.
 func (p *planner) onlyNamesPods(s *corev1.Service) bool {
 	needed := func(l link) bool {
-		return !p.forMetrics(l) &&
-			!slices.ContainsFunc(p.clients, func(c link) bool { return c.service != s && c.number == l.number })
+		sameInOtherService := func(c link) bool { return c.service != s && c.number == l.number }
+		return !p.forMetrics(l) && !slices.ContainsFunc(p.clients, sameInOtherService)
 	}
 	return p.shape.statefulSet != nil && p.shape.statefulSet.ServiceName == s.Name && len(p.clients) > 0 &&
 		s.Spec.ClusterIP == corev1.ClusterIPNone && !slices.ContainsFunc(p.linksOf(s), needed)
@@ -51,9 +51,15 @@ func (p *planner) reachesStandbys(s *corev1.Service) bool {
 			slices.ContainsFunc(p.forwarded(), func(other link) bool { return other.number == l.number })
 	}
 	links := p.linksOf(s)
-	keepsPods := slices.ContainsFunc(links, forwarded) || len(p.sharers(s)) > 0
+	keepsPods := slices.ContainsFunc(links, forwarded) || len(p.otherWorkloads(s)) > 0
 	return slices.ContainsFunc(links, func(l link) bool {
-		return !forwarded(l) && !p.answersItself(l) && (!p.forMetrics(l) || p.leadsToApp(l) && !keepsPods)
+		switch {
+		case forwarded(l), p.answersItself(l):
+			return false
+		case p.forMetrics(l):
+			return p.leadsToApp(l) && !keepsPods
+		}
+		return true
 	})
 }
 
@@ -71,7 +77,7 @@ func (p *planner) roleServices() []*corev1.Service {
 
 func (p *planner) checkSharers(services []*corev1.Service) {
 	for _, s := range services {
-		for _, other := range p.sharers(s) {
+		for _, other := range p.otherWorkloads(s) {
 			p.block("Service %s must select the active Pod, and would then drop the Pods of %s %s: "+
 				"give each workload its own Service", s.Name, other.Kind, other.Name)
 		}
@@ -96,7 +102,8 @@ func describeRole(services []*corev1.Service) string {
 		annotations.Role, annotations.RoleActive, strings.Join(names, ", "))
 }
 
-// selectRole comes after the first election, because a Service would have no endpoint before.
+// selectRole adds the step that lets Services select the active Pod. The step waits for the first
+// election, because until then such a Service would have no endpoint.
 func (p *planner) selectRole() {
 	services := p.roleServices()
 	if len(services) == 0 {

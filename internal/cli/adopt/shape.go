@@ -37,7 +37,8 @@ func shapeOf(workload metav1.Object) shape {
 	case *batchv1.Job:
 		s.job = &o.Spec
 	}
-	if s.replicas = 1; replicas != nil {
+	s.replicas = 1
+	if replicas != nil {
 		s.replicas, s.namesReplicas = *replicas, true
 	}
 	return s
@@ -82,8 +83,8 @@ func (s shape) overlaps() bool {
 	return !noSurge
 }
 
-// holdsBack names the setting with which a new template does not reach all Pods, if there is one.
-func (s shape) holdsBack() string {
+// rolloutBlocker names the setting with which a new template does not reach all Pods, if there is one.
+func (s shape) rolloutBlocker() string {
 	switch {
 	case s.deployment != nil && s.deployment.Paused:
 		return "spec.paused"
@@ -116,7 +117,7 @@ func (s shape) deletesClaims() bool {
 
 // checkShape finds workloads that the steps cannot change safely.
 func (p *planner) checkShape() {
-	if setting := p.shape.holdsBack(); setting != "" {
+	if setting := p.shape.rolloutBlocker(); setting != "" {
 		p.block("with %s, Pods without podlease would keep running beside the active one: "+
 			"remove that setting until all Pods have podlease", setting)
 	}

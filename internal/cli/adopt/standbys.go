@@ -70,7 +70,7 @@ func (p *planner) weighParts() {
 				cmp.Or(strings.Join(acceptable, " or "), "no --accept"))
 		}
 	}
-	if p.shape.daemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, harms(review.OfTheMachine)) {
+	if p.shape.daemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, hasHarm(review.OfTheMachine)) {
 		p.block("each Pod of this DaemonSet seems to work for its own machine, and podlease would stop all but one: "+
 			"if one Pod can do the work of all, give --mode %s", p.Mode)
 	}
@@ -88,12 +88,12 @@ func (p *planner) weighParts() {
 	}
 }
 
-func harms(kinds ...review.Harm) func(review.Part) bool {
+func hasHarm(kinds ...review.Harm) func(review.Part) bool {
 	return func(part review.Part) bool { return slices.Contains(kinds, part.Harm) }
 }
 
 func isAcceptable(part review.Part) bool {
-	return !harms(review.NeedsAffinity, review.OnlyOnePod)(part)
+	return !hasHarm(review.NeedsAffinity, review.OnlyOnePod)(part)
 }
 
 func (p *planner) accepts(part review.Part) bool {
@@ -102,7 +102,7 @@ func (p *planner) accepts(part review.Part) bool {
 
 // mayNotStart reports whether a new Pod may have to wait for an old one's volume or port.
 func (p *planner) mayNotStart() bool {
-	return slices.ContainsFunc(p.open, harms(review.MayNotMount, review.NeedsAffinity, review.OnlyOnePod))
+	return slices.ContainsFunc(p.open, hasHarm(review.MayNotMount, review.NeedsAffinity, review.OnlyOnePod))
 }
 
 // finalReplicas is the number of replicas after the steps.
@@ -113,7 +113,8 @@ func (p *planner) finalReplicas() int32 {
 	return p.shape.replicas
 }
 
-// addStandbyLater is for a user who has followed the steps, and accepts the parts only now.
+// addStandbyLater plans a standby for a user who has already followed the steps, and accepts the
+// parts only now.
 func (p *planner) addStandbyLater() {
 	p.weighParts()
 	if p.finalReplicas() > p.shape.replicas {
@@ -135,8 +136,8 @@ func (p *planner) addStandbyLater() {
 			p.closeTrialGap()
 		}
 	}
-	p.sayGain()
-	p.advise()
+	p.describeGain()
+	p.addOptionalSteps()
 }
 
 // followStandbys counts the replicas that the webhook will add to a manifest.
@@ -147,8 +148,8 @@ func (p *planner) followStandbys() {
 	}
 }
 
-// sayGain looks at the workload as the steps leave it.
-func (p *planner) sayGain() {
+// describeGain sets Gain and GainText from the workload as the steps leave it.
+func (p *planner) describeGain() {
 	w, _ := p.afterSteps()
 	switch s := shapeOf(p.future[p.workload()]); {
 	case s.batch() || s.replicas == 0:
@@ -171,7 +172,8 @@ func (p *planner) sayGain() {
 	}
 }
 
-// suggestToleration offers a Deployment of one the next best thing to a standby.
+// suggestToleration advises a short toleration for a Deployment without a standby, so that
+// Kubernetes replaces the Pod of a dead machine sooner.
 func (p *planner) suggestToleration() {
 	isShort := func(t corev1.Toleration) bool {
 		return t.Key == corev1.TaintNodeUnreachable && t.TolerationSeconds != nil && *t.TolerationSeconds < 300

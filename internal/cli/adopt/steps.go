@@ -66,8 +66,8 @@ func (p *planner) planSteps() {
 	}
 }
 
-// advise adds the optional steps.
-func (p *planner) advise() {
+// addOptionalSteps adds the optional steps.
+func (p *planner) addOptionalSteps() {
 	if p.Helm != nil {
 		p.adviseOnChart()
 	}
@@ -106,8 +106,9 @@ func (p *planner) jobLimits() Tree {
 	return spec
 }
 
-// endsOldPodsFirst puts a worker's safety first, and a server's clients. It allows an overlap only
-// where the app has one today.
+// endsOldPodsFirst reports whether the first rollout ends all old Pods before it starts a new one.
+// For a worker, safety matters most, and for a server, its clients do. Old and new Pods may overlap
+// only if they also do so today.
 func (p *planner) endsOldPodsFirst() bool {
 	switch {
 	case p.wish.FirstRollout == Recreate:
@@ -149,7 +150,8 @@ func (p *planner) replacePods() {
 	p.closeTrialGap()
 }
 
-// closeTrialGap comes last, because it would keep old Pods without podlease for longer.
+// closeTrialGap adds the step that sets minReadySeconds. It is the last step, because that setting
+// would keep old Pods without podlease for longer.
 func (p *planner) closeTrialGap() {
 	if len(p.trialGap()) > 0 {
 		p.step("Set minReadySeconds. Then the Service keeps its endpoint while podlease tries a new release.",
@@ -205,7 +207,8 @@ func (p *planner) awaitNewPods() []string {
 
 func (p *planner) gated() bool { return p.reach == byReadiness || p.today.Gated }
 
-// awaitSidecars fails if no webhook has changed the Pods. Standbys would then work too.
+// awaitSidecars returns a command that fails if the webhook has not injected the Pods. In that
+// case, the standbys would work too.
 func (p *planner) awaitSidecars() string {
 	return p.awaitPods("--for=condition=Initialized", annotations.Injected)
 }

@@ -101,7 +101,8 @@ func (p *planner) autoscaler() *autoscalingv2.HorizontalPodAutoscaler {
 	return nil
 }
 
-// followAutoscaler assumes its least replicas, because a chart with an autoscaler sets none.
+// followAutoscaler raises the assumed replicas to the autoscaler's minimum, because a chart with an
+// autoscaler sets no replicas.
 func (p *planner) followAutoscaler() {
 	a := p.autoscaler()
 	if a != nil && a.Spec.MinReplicas != nil && p.shape.replicas > 0 && p.shape.replicas < *a.Spec.MinReplicas {

@@ -10,7 +10,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// planWayBack undoes the steps. Only now is it known what the workload was like without podlease.
+// planWayBack adds the steps that undo the adoption. A later run of adopt could not plan them,
+// because it cannot know what the workload was like without podlease.
 func (p *planner) planWayBack() {
 	back := func(text string, commands ...string) {
 		p.WayBack = append(p.WayBack, Step{Text: text, Commands: append([]string{}, commands...)})
@@ -21,7 +22,7 @@ func (p *planner) planWayBack() {
 	const restore = "Restore the settings of today."
 	switch {
 	case p.Helm != nil:
-		p.WayBack = append(p.WayBack, p.leaveChart()...)
+		p.WayBack = append(p.WayBack, p.wayBackForChart()...)
 	case p.shape.job != nil:
 		back("Remove the annotations from the manifest, and create the Job again when its Pods have ended.")
 	case p.shape.cronJob != nil, !p.stopsStandbys():
@@ -67,7 +68,8 @@ func (p *planner) undo() []string {
 	unstructured.RemoveNestedField(patch, "spec", "replicas")
 	exact := Tree{} // null for all annotations would also remove later ones of the user
 	for key := range p.Annotations {
-		if exact[key] = nil; p.today.Template.Annotations[key] != "" {
+		exact[key] = nil
+		if p.today.Template.Annotations[key] != "" {
 			exact[key] = p.today.Template.Annotations[key]
 		}
 	}
