@@ -11,7 +11,8 @@ import (
 func SharedMachines(candidates []Candidate) (found []podview.SharedMachine) {
 	var pods []*corev1.Pod
 	for i, c := range candidates {
-		if pods = append(pods, c.Pod); i+1 < len(candidates) && candidates[i+1].Lock == c.Lock {
+		pods = append(pods, c.Pod)
+		if i+1 < len(candidates) && candidates[i+1].Lock == c.Lock {
 			continue
 		}
 		if shared, ok := podview.FindSharedMachine(pods, c.RoleLabel()); ok {
