@@ -28,7 +28,7 @@ type demo struct {
 // update is a new leadership of a candidate.
 type update struct {
 	candidate  *candidate
-	process    *process // that sent it
+	process    *process // the process that sent the update
 	leadership election.Leadership
 }
 
@@ -115,7 +115,7 @@ func (d *demo) termBegan(by *candidate, l election.Leadership) {
 	if d.leader != nil { // its update is still on the way
 		d.termEnded(d.leader.leadership())
 	}
-	d.journal.active(l, d.describeCause(l.Since.Sub(d.inactiveSince)))
+	d.journal.active(l, d.cause+" in "+formatDuration(l.Since.Sub(d.inactiveSince)))
 	d.leader, d.term = by, l.Term
 }
 
@@ -136,11 +136,6 @@ func handsOver(l election.Leadership) bool {
 	default:
 		return false
 	}
-}
-
-// describeCause returns how a candidate became active, and how long no candidate was active before.
-func (d *demo) describeCause(gap time.Duration) string {
-	return d.cause + " in " + formatDuration(gap)
 }
 
 // handOver asks the holder to step down.
