@@ -51,12 +51,12 @@ func (r Request) Run(ctx context.Context) error {
 	}
 	all, err := r.poll(ctx, r.ask(ctx, candidates), r.Timeout, func(all pods) bool {
 		wanted := r.successors(all)
-		return r.Force || len(wanted.that(pod.canTakeOver)) > 0 || len(wanted.that(pod.resting)) == 0
+		return r.Force || len(wanted.filter(pod.canTakeOver)) > 0 || len(wanted.filter(pod.restsAfterStepDown)) == 0
 	})
 	if err != nil {
 		return err
 	}
-	holders := all.that(pod.active)
+	holders := all.filter(pod.active)
 	if len(holders) == 1 && len(holders.named(r.To)) == 1 {
 		r.Printf("pod %v is already active", holders)
 		return nil
@@ -64,7 +64,7 @@ func (r Request) Run(ctx context.Context) error {
 	if err := r.refusal(candidates[0].Lock, all); err != nil {
 		return err
 	}
-	if standbys := all.that(pod.standby); r.To != "" {
+	if standbys := all.filter(pod.standby); r.To != "" {
 		defer r.endPreference(ctx, standbys)
 		if err := r.prefer(ctx, standbys); err != nil {
 			return err
@@ -74,7 +74,7 @@ func (r Request) Run(ctx context.Context) error {
 		if err := r.Cluster.Annotate(ctx, p.Candidate, annotations.StepDown, newValue()); err != nil {
 			return err
 		}
-		r.Printf("asked pod %s to step down, standbys: %d", p.ID(), len(all.that(pod.canTakeOver)))
+		r.Printf("asked pod %s to step down, standbys: %d", p.ID(), len(all.filter(pod.canTakeOver)))
 	}
 	if r.Timeout == 0 {
 		return nil
@@ -82,7 +82,7 @@ func (r Request) Run(ctx context.Context) error {
 	return r.await(ctx, all)
 }
 
-// newValue returns a text for an annotation of which each new value counts.
+// newValue returns a unique value for an annotation. The sidecar acts once on each new value.
 func newValue() string { return time.Now().UTC().Format(time.RFC3339Nano) }
 
 // successors returns the Pods of which the user wants one to become active.
@@ -90,20 +90,21 @@ func (r Request) successors(all pods) pods {
 	if r.To != "" {
 		return all.named(r.To)
 	}
-	return all.that(pod.standby)
+	return all.filter(pod.standby)
 }
 
-// refusal says why a step-down would only interrupt the holder.
+// refusal returns an error if a step-down could not move the role, and would only interrupt the
+// holder.
 func (r Request) refusal(lock string, all pods) error {
-	holders, wanted := all.that(pod.active), r.successors(all)
+	holders, wanted := all.filter(pod.active), r.successors(all)
 	switch {
 	case r.To != "" && len(wanted) != 1:
 		return &settings.Error{Flag: "to", Text: fmt.Sprintf("--to %q is not allowed: want one of %v", r.To, all)}
-	case len(holders) == 0 && len(all.that(func(p pod) bool { return p.IsSilent(p.answer) })) > 0:
+	case len(holders) == 0 && len(all.filter(func(p pod) bool { return p.IsSilent(p.answer) })) > 0:
 		return fmt.Errorf("the holder of lock %q is unknown, because not all sidecars reply: run podlease status", lock)
 	case len(holders) == 0:
-		return fmt.Errorf("no Pod is active for lock %q, standbys: %d", lock, len(all.that(pod.canTakeOver)))
-	case r.Force, len(wanted.that(pod.canTakeOver)) > 0, r.To == "" && (all.single() || holders[0].MayShareLock()):
+		return fmt.Errorf("no Pod is active for lock %q, standbys: %d", lock, len(all.filter(pod.canTakeOver)))
+	case r.Force, len(wanted.filter(pod.canTakeOver)) > 0, r.To == "" && (all.hasNoStandby() || holders[0].MayShareLock()):
 		return nil
 	case r.To != "":
 		return fmt.Errorf("pod %v stays active, because the Pod of --to cannot take over (%s): "+
@@ -142,14 +143,14 @@ func (r Request) endPreference(ctx context.Context, standbys pods) {
 // await waits for the next holder, and reports it.
 func (r Request) await(ctx context.Context, before pods) error {
 	const newTerm = "the role cannot move, because the lock has no other Pod: pod %v begins a new term after a pause"
-	former := before.that(pod.active)
-	if before.single() && !former[0].MayShareLock() {
+	former := before.filter(pod.active)
+	if before.hasNoStandby() && !former[0].MayShareLock() {
 		r.Printf(newTerm, former)
 		return nil
 	}
-	all, err := r.poll(ctx, before, r.Timeout+former[0].unseenGrace(), func(all pods) bool {
+	all, err := r.poll(ctx, before, r.Timeout+former[0].gracePeriodIfNoAnswer(), func(all pods) bool {
 		result, _ := all.outcomeAfter(former)
-		return result == moved || result == returned || result == unseen && r.To == ""
+		return result == moved || result == returned || result == holderUnknown && r.To == ""
 	})
 	if err != nil {
 		return fmt.Errorf("wait for the next holder: %w", err)
@@ -160,12 +161,12 @@ func (r Request) await(ctx context.Context, before pods) error {
 			"annotation: check the Pod's node, and that the sidecar has --podinfo-dir", former, r.Timeout)
 	case result == vacant:
 		return fmt.Errorf("no Pod is active after %v (%s): run podlease status", r.Timeout, all.reasons())
-	case result == returned && before.single():
+	case result == returned && before.hasNoStandby():
 		r.Printf(newTerm, former)
 	case result == returned:
 		return fmt.Errorf("the role has returned to pod %v, because no standby acquired the lease in time (%s): "+
-			"check the standbys' logs and priorities", former, all.that(pod.standby).reasons())
-	case result == unseen:
+			"check the standbys' logs and priorities", former, all.filter(pod.standby).reasons())
+	case result == holderUnknown:
 		r.Printf("pod %v has stepped down, and the next holder may run in another cluster or namespace: "+
 			"to see it, you need to reach the sidecars through pods/proxy", former)
 	case len(all.named(holder)) == 0:
@@ -181,11 +182,12 @@ func (r Request) await(ctx context.Context, before pods) error {
 // poll reads the Pods again until done is true or the timeout has passed, and returns the last ones.
 // The timeout does not run while an app finishes its work.
 func (r Request) poll(ctx context.Context, all pods, timeout time.Duration, done func(pods) bool) (pods, error) {
-	var failure error // of the last list, which the next one may replace
+	var failure error // the error of the latest call of Find
 	announced := false
 	for end := time.Now().Add(timeout); !done(all) && time.Now().Before(end); {
-		if finishing := all.that(pod.finishes); len(finishing) > 0 {
-			if end = time.Now().Add(timeout + pollInterval); !announced {
+		if finishing := all.filter(pod.isFinishingWork); len(finishing) > 0 {
+			end = time.Now().Add(timeout + pollInterval)
+			if !announced {
 				left := time.Duration(finishing[0].answer.FinishForMs) * time.Millisecond
 				r.Printf("the app of pod %v is finishing its work, for at most %v", finishing, left.Round(time.Second))
 			}
@@ -195,7 +197,8 @@ func (r Request) poll(ctx context.Context, all pods, timeout time.Duration, done
 			return nil, errors.Join(err, failure)
 		}
 		var candidates []cluster.Candidate
-		if candidates, failure = r.Find(ctx); failure == nil {
+		candidates, failure = r.Find(ctx)
+		if failure == nil {
 			all = r.ask(ctx, candidates)
 		}
 	}

@@ -19,14 +19,14 @@ const takeOverTime = podview.DeliveryTime + timing.DefaultTTL + 3*time.Second
 // ConfirmPause finds out whether a lock has a holder although all these Pods are paused. A pause does
 // not reach the candidates in other clusters or namespaces. The error names such a holder.
 //
-// A candidate elsewhere is possible if the Pods are set up for that. ConfirmPause then waits for it,
-// and watched says whether a sidecar has answered. It uses only Cluster, Find and Printf.
+// If the Pods are set up to share their lock, ConfirmPause waits for such a holder. watched says
+// whether any sidecar has answered. ConfirmPause uses only the fields Cluster, Find and Printf.
 func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (watched bool, err error) {
 	shared := slices.ContainsFunc(paused, cluster.Candidate.MayShareLock)
 	all, err := r.poll(ctx, r.ask(ctx, paused), takeOverTime, func(all pods) bool {
 		holder := all.otherHolder()
 		if holder == "" {
-			return !shared || len(all.that(pod.answered)) == 0
+			return !shared || len(all.filter(pod.answered)) == 0
 		}
 		// A holder from this namespace may be a deleted Pod whose lease has not expired yet.
 		return !slices.ContainsFunc(all, func(p pod) bool { return path.Dir(p.answer.Identity) == path.Dir(holder) })
@@ -38,13 +38,13 @@ func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (
 		return true, fmt.Errorf("the Pods are paused, but %s holds lock %q outside the Pods that this command sees: "+
 			"run podlease pause in its cluster or namespace too", holder, paused[0].Lock)
 	}
-	return len(all.that(pod.answered)) > 0, nil
+	return len(all.filter(pod.answered)) > 0, nil
 }
 
 // otherHolder returns a holder that a sidecar names, and that is none of the Pods.
 func (ps pods) otherHolder() string {
 	for _, p := range ps {
-		if holder := p.answer.Holder; holder != "" && !ps.identify(holder) {
+		if holder := p.answer.Holder; holder != "" && !ps.includeIdentity(holder) {
 			return holder
 		}
 	}

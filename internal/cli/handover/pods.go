@@ -13,7 +13,8 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// pod is a candidate with the answer of its sidecar. Without an answer, its metadata counts.
+// pod is a candidate with the answer of its sidecar. If the sidecar has not answered, the methods
+// use the Pod's labels and annotations.
 type pod struct {
 	cluster.Candidate
 	answer cluster.Answer
@@ -24,17 +25,21 @@ func (p pod) standby() bool { return !p.active() }
 
 func (p pod) answered() bool { return p.answer.Err == nil }
 
-func (p pod) in(states ...election.State) bool {
+func (p pod) inState(states ...election.State) bool {
 	return slices.Contains(states, election.State(p.answer.State))
 }
 
-// resting reports whether the Pod will soon contend again by itself.
-func (p pod) resting() bool { return p.in(election.StateSteppedDown, election.StateSteppingDown) }
+// restsAfterStepDown reports whether the Pod has stepped down, and will soon contend again by itself.
+func (p pod) restsAfterStepDown() bool {
+	return p.inState(election.StateSteppedDown, election.StateSteppingDown)
+}
 
-func (p pod) finishes() bool { return p.answer.FinishForMs > 0 }
+// finishes reports whether the Pod's app still finishes its work after a planned end of its term.
+func (p pod) isFinishingWork() bool { return p.answer.FinishForMs > 0 }
 
-// unseenGrace returns how long the Pod's app may finish its work without the tool seeing that.
-func (p pod) unseenGrace() time.Duration {
+// gracePeriodIfNoAnswer returns the Pod's grace period if its sidecar has not answered, and otherwise 0.
+// Without an answer, the tool cannot see that the app still finishes its work, so it waits longer.
+func (p pod) gracePeriodIfNoAnswer() time.Duration {
 	if grace := p.Spec.TerminationGracePeriodSeconds; grace != nil && !p.answered() {
 		return time.Duration(min(*grace, 1<<30)) * time.Second
 	}
@@ -49,7 +54,7 @@ func (p pod) obstacle() string {
 	// A hand-written manifest may give the sidecar's container another name.
 	sidecarKnown := p.Sidecar != nil || p.Labels[annotations.Injected] != ""
 	switch {
-	case p.answer.Draining, p.answer.State != "" && !p.in(election.StateHeldByOther, election.StateContending):
+	case p.answer.Draining, p.answer.State != "" && !p.inState(election.StateHeldByOther, election.StateContending):
 		return cmp.Or(p.answer.Reason, p.answer.State)
 	case p.answer.LacksQuorum():
 		return "too few Redis nodes answer its sidecar"
@@ -70,17 +75,18 @@ func (p pod) newTermSince(before pod) bool {
 // pods are the Pods of one lock.
 type pods []pod
 
-func (ps pods) that(are func(pod) bool) pods {
-	return slices.DeleteFunc(slices.Clone(ps), func(p pod) bool { return !are(p) })
+// that returns the Pods for which keep is true.
+func (ps pods) filter(keep func(pod) bool) pods {
+	return slices.DeleteFunc(slices.Clone(ps), func(p pod) bool { return !keep(p) })
 }
 
 // named finds a Pod by its name, with or without the namespace.
 func (ps pods) named(name string) pods {
-	return ps.that(func(p pod) bool { return p.Name == name || p.ID() == name })
+	return ps.filter(func(p pod) bool { return p.Name == name || p.ID() == name })
 }
 
-// single reports whether the holder is the only Pod that stays, as with one replica.
-func (ps pods) single() bool {
+// single reports whether the lock has no standby, apart from Pods that are being deleted.
+func (ps pods) hasNoStandby() bool {
 	return !slices.ContainsFunc(ps, func(p pod) bool { return p.standby() && p.DeletionTimestamp == nil })
 }
 
@@ -109,18 +115,19 @@ func (ps pods) reasons() string {
 type outcome int
 
 const (
-	notBegun outcome = iota // the former holder is still in its term
-	vacant                  // no candidate is active
-	unseen                  // no Pod is active, and no sidecar can name a holder elsewhere
-	returned                // the former holder has acquired the lease again
+	notBegun      outcome = iota // the former holder is still in its term
+	vacant                       // no candidate is active
+	holderUnknown                // no Pod is active, and no sidecar can name a holder elsewhere
+	returned                     // the former holder has acquired the lease again
 	moved
 )
 
-// outcomeAfter returns what has become of the role since the former holders were active, and the
-// new holder. That is a Pod's ID, or the identity of a candidate in another cluster or namespace.
+// outcomeAfter compares the Pods with the former holders, and returns the state of the hand-over.
+// If the role has moved, holder is a Pod's ID, or the identity of a candidate in another cluster or
+// namespace.
 func (ps pods) outcomeAfter(former pods) (result outcome, holder string) {
 	result = vacant
-	for _, p := range ps.that(pod.active) {
+	for _, p := range ps.filter(pod.active) {
 		switch before := former.named(p.ID()); {
 		case len(before) == 0:
 			return moved, p.ID()
@@ -131,17 +138,17 @@ func (ps pods) outcomeAfter(former pods) (result outcome, holder string) {
 		}
 	}
 	for _, p := range ps {
-		if holder := p.answer.Holder; result == vacant && holder != "" && !slices.Concat(ps, former).identify(holder) {
+		if holder := p.answer.Holder; result == vacant && holder != "" && !slices.Concat(ps, former).includeIdentity(holder) {
 			return moved, holder
 		}
 	}
-	if result == vacant && former[0].MayShareLock() && len(ps.that(pod.answered)) == 0 {
-		return unseen, ""
+	if result == vacant && former[0].MayShareLock() && len(ps.filter(pod.answered)) == 0 {
+		return holderUnknown, ""
 	}
 	return result, ""
 }
 
-// identify reports whether one of the Pods has an identity.
-func (ps pods) identify(identity string) bool {
+// identify reports whether one of the Pods has the given identity.
+func (ps pods) includeIdentity(identity string) bool {
 	return slices.ContainsFunc(ps, func(p pod) bool { return p.HasIdentity(identity, p.answer) })
 }
