@@ -19,8 +19,8 @@ type backend struct {
 	answer cluster.Answer
 }
 
-func those(pods []backend, are func(backend) bool) []backend {
-	return slices.DeleteFunc(slices.Clone(pods), func(p backend) bool { return !are(p) })
+func filter(pods []backend, keep func(backend) bool) []backend {
+	return slices.DeleteFunc(slices.Clone(pods), func(p backend) bool { return !keep(p) })
 }
 
 func describe(pods []backend, reason func(backend) string) string {

@@ -21,8 +21,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// findings reports all that the package review finds in the workloads and their Pods. It makes the
-// same checks as the webhook at apply, but sees more of the cluster.
+// findings reports the findings of package review for the workloads and their Pods. It makes the
+// same checks as the webhook does when a user applies a workload, but sees more of the cluster.
 func (e *examination) findings(ctx context.Context) (success string, err error) {
 	facts := review.ClusterOf(e.surroundings(ctx))
 	facts.Minor, facts.Services, facts.Defaults = e.Minor(ctx), e.services, e.installed.sizes()
@@ -94,7 +94,7 @@ func (e *examination) review(w cluster.Workload, facts review.Cluster) []podplan
 	typos := podsettings.Unknown(meta, facts.Installation())
 	findings := slices.Concat(review.CheckOffline(w.Workload, facts).Findings, w.MissingStandby())
 	for _, f := range findings {
-		if f.Kind == podplan.LeaseNotObeyed { // the check unobeyed also knows whether the app asks
+		if f.Kind == podplan.LeaseNotObeyed { // e.unobeyed reports this, and knows whether the app asks
 			continue
 		}
 		e.addFinding(w.Kind+" "+w.ID(), f, slices.Contains(mistakes, f.Kind) || slices.Contains(typos, f.Problem) ||

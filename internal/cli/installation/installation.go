@@ -112,7 +112,8 @@ func (e *examination) findRoleLabels() {
 	}
 }
 
-// check runs a check. If the check reports no problem, it adds the text of its success.
+// check runs one check. If that finds no problem and returns a text for its success, the diagnosis
+// gets a line with this text. If it returns an error, the diagnosis says "not checked".
 func (e *examination) check(ctx context.Context, name string, run func(context.Context) (success string, err error)) {
 	before := len(e.diagnosis.Set)
 	success, err := run(ctx)

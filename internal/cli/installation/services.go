@@ -41,7 +41,7 @@ func (e *examination) endpoints(ctx context.Context) (success string, err error)
 	return fmt.Sprintf("%d Services of Pods with a sidecar have a ready endpoint", found), err
 }
 
-// backends has what a Service selects, whatever the roles are.
+// backends has the Pods and workloads that a Service would select if its selector had no role.
 type backends struct {
 	service   *corev1.Service
 	roleKey   string     // the role label in the selector, or empty
@@ -51,8 +51,8 @@ type backends struct {
 	holder    *cluster.Candidate // an active Pod of the same lock that the Service does not select
 }
 
-// backendsOf also reports whether the Service belongs to podlease: it selects a role, or it has the
-// labels or the name of an injected workload.
+// backendsOf returns the backends of a Service. ours reports whether the Service belongs to
+// podlease: it selects a role, or it has the labels or the name of an injected workload.
 func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
 	if len(s.Spec.Selector) == 0 || s.Spec.Type == corev1.ServiceTypeExternalName {
 		return b, false
@@ -97,14 +97,14 @@ func (e *examination) holderOutside(pods []backend) *cluster.Candidate {
 type cause struct {
 	text, advice string
 	problem      problem        // empty means serviceHasNoEndpoint
-	verdict      survey.Verdict // empty means a warning; fit if the user has asked for this state
+	verdict      survey.Verdict // empty means a warning; survey.Fit means that the state is no problem
 }
 
 // cause follows the steps by which a Pod becomes an endpoint, and returns the first that fails.
 func (b backends) cause() cause {
 	role := b.service.Spec.Selector[b.roleKey]
-	selected := those(b.pods, func(p backend) bool { return b.roleKey == "" || p.Labels[b.roleKey] == role })
-	ready := those(selected, func(p backend) bool { return p.notReady() == "" })
+	selected := filter(b.pods, func(p backend) bool { return b.roleKey == "" || p.Labels[b.roleKey] == role })
+	ready := filter(selected, func(p backend) bool { return p.notReady() == "" })
 	switch {
 	case len(b.pods) == 0:
 		return b.withoutPods()
@@ -116,11 +116,11 @@ func (b backends) cause() cause {
 		return b.withoutHolder()
 	case len(selected) == 0:
 		return cause{
-			text:   those(b.pods, backend.active)[0].ID() + " is active, but its sidecar has not set the role label",
+			text:   filter(b.pods, backend.active)[0].ID() + " is active, but its sidecar has not set the role label",
 			advice: "check the rights of the Pod's ServiceAccount and the sidecar's log",
 		}
 	}
-	activeFirst := slices.Concat(those(selected, backend.active), those(selected, backend.standby))
+	activeFirst := slices.Concat(filter(selected, backend.active), filter(selected, backend.standby))
 	return cause{
 		text:   "no selected Pod is Ready: " + describe(activeFirst, backend.notReady),
 		advice: fmt.Sprintf("run kubectl describe pod -n %s %s", b.service.Namespace, activeFirst[0].Name),

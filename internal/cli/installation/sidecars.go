@@ -27,7 +27,7 @@ const startTime = time.Minute
 func (e *examination) sidecars(context.Context) (success string, err error) {
 	var stopped, silent, stranded []string // Pods
 	var stopReason, failure string         // an example for the first two lists
-	ports := map[string]bool{}             // of the silent ones
+	ports := map[string]bool{}             // of the sidecars that do not answer
 	answered, starting := 0, 0
 	for i, c := range e.candidates {
 		err := e.answers[i].Err
@@ -181,7 +181,7 @@ func (e *examination) roles(context.Context) (success string, err error) {
 	}
 	unsure := func(l cluster.Lock) bool { return l.Holder == "" || !l.HolderKnown }
 	if len(locks) == 0 || slices.ContainsFunc(locks, unsure) {
-		return "", nil // without an answer, nobody knows whether a Pod is active
+		return "", nil // doctor reports success only if it knows each holder
 	}
 	return fmt.Sprintf("each of %d locks has one active Pod", len(locks)), nil
 }

@@ -167,7 +167,8 @@ func (e *examination) certificate(ctx context.Context) (success string, err erro
 	if err == nil {
 		for rest := hook.ClientConfig.CABundle; ; {
 			var block *pem.Block
-			if block, rest = pem.Decode(rest); block == nil {
+			block, rest = pem.Decode(rest)
+			if block == nil {
 				break
 			}
 			// Several authorities are valid while the controller renews them. The last one counts.
@@ -238,7 +239,8 @@ func (e *examination) servedUntil(ctx context.Context) (map[string]time.Time, er
 // controllers returns the Pods of the controller that run on a live machine.
 func (e *examination) controllers() []*corev1.Pod {
 	return slices.DeleteFunc(slices.Clone(e.components), func(p *corev1.Pod) bool {
-		return !isController(p) || p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil || podview.Stranded(p)
+		runs := p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
+		return !isController(p) || !runs || podview.Stranded(p)
 	})
 }
 

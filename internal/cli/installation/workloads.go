@@ -41,8 +41,8 @@ func (e *examination) unobeyed(ctx context.Context) (success string, err error) 
 	return "", nil
 }
 
-// standbys does not change the exit code, because a cluster may have one machine, and a Pod affinity
-// may be on purpose.
+// standbys reports locks whose standbys all run on the holder's machine. That does not change the
+// exit code, because a cluster may have one machine, and a Pod affinity may be on purpose.
 func (e *examination) standbys(context.Context) (success string, err error) {
 	for _, shared := range cluster.SharedMachines(e.candidates) {
 		e.report(standbysShareMachine, survey.Fit, shared.Advice(), "%s", shared.Found())
