@@ -63,7 +63,8 @@ func (r *reader) checkYAML(document []byte) error {
 // nodeSize is what a YAML node counts beside its text, in bytes.
 const nodeSize = 16
 
-// measure follows the aliases without copying anything.
+// measure returns an error if a node is nested too deeply, or if its aliases repeat too much text.
+// It follows the aliases without copying anything.
 func (r *reader) measure(node *yamlv3.Node, depth int, copied bool) error {
 	if copied {
 		r.copied += nodeSize + len(node.Value)

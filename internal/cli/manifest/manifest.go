@@ -89,7 +89,8 @@ func (r *reader) read(document []byte) error {
 // label that Helm adds when it installs them.
 var helmSource = regexp.MustCompile(`(?m)^# Source: \S+/templates/`)
 
-// decode takes the kind of an object that names none, as in a ServiceList of the API server.
+// decode reads one object or list. If the object names no kind, as in a ServiceList of the API
+// server, it gets the given kind. lists counts the lists around it.
 func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	if json.Unmarshal(value, &kind) != nil {
 		return errors.New("it is no Kubernetes object: want a mapping with apiVersion and kind")
@@ -124,7 +125,8 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	return nil
 }
 
-// defaultMetric does as the API server. That metric is also the only one of autoscaling/v1.
+// defaultMetric adds the API server's default metric, the CPU utilization. That metric is also the
+// only one of autoscaling/v1.
 func defaultMetric(a *autoscalingv2.HorizontalPodAutoscaler) {
 	if len(a.Spec.Metrics) == 0 {
 		a.Spec.Metrics = []autoscalingv2.MetricSpec{{Resource: &autoscalingv2.ResourceMetricSource{
@@ -144,7 +146,7 @@ func checkKind(kind metav1.TypeMeta) error {
 	return nil
 }
 
-// unmarshal takes 8080.0 for an integer, as kubectl does.
+// unmarshal decodes an object. Like kubectl, it accepts 8080.0 for an integer.
 func unmarshal(value []byte, object metav1.Object) error {
 	var untyped map[string]any
 	if err := json.Unmarshal(value, &untyped); err != nil {
