@@ -19,7 +19,7 @@ import (
 // Verdict is the result of a check.
 type Verdict string
 
-// Verdicts, from good to bad.
+// These are the verdicts, from good to bad. The table prints Fit as "ok", and Unfit as "error".
 const (
 	Fit     Verdict = "fit"
 	Warning Verdict = "warning"
@@ -138,7 +138,12 @@ func (e *examination) run(ctx context.Context) {
 	base := e.latency(ctx, first)
 	info, err := e.readInfo(ctx)
 	e.eligibility(info)
-	e.describe(info, err)
+	if err != nil {
+		e.health.add("version", Warning, fmt.Sprintf("unknown: %v", err), "allow the user to run INFO (+info)")
+	} else {
+		e.version(info)
+		e.persistence(info)
+	}
 	e.quarantine(first)
 	e.permissions(ctx)
 	e.clock(ctx, base)

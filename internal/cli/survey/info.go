@@ -24,16 +24,6 @@ func (e *examination) readInfo(ctx context.Context) (map[string]string, error) {
 	return parseInfo(text), nil
 }
 
-// describe adds checks that do not decide whether the node is eligible, from the result of readInfo.
-func (e *examination) describe(fields map[string]string, err error) {
-	if err != nil {
-		e.health.add("version", Warning, fmt.Sprintf("unknown: %v", err), "allow the user to run INFO (+info)")
-		return
-	}
-	e.version(fields)
-	e.persistence(fields)
-}
-
 func parseInfo(text string) map[string]string {
 	fields := map[string]string{}
 	for line := range strings.Lines(text) {

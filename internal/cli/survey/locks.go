@@ -174,7 +174,8 @@ func (l *Lock) termToken(owner string) uint64 {
 		if v.owner != owner {
 			continue
 		}
-		if nodes[v.FencingToken]++; nodes[v.FencingToken] == l.Quorum.Needed {
+		nodes[v.FencingToken]++
+		if nodes[v.FencingToken] == l.Quorum.Needed {
 			return v.FencingToken
 		}
 	}
