@@ -57,7 +57,8 @@ func (a *app) newNamespaces(registry prometheus.Registerer) (n *tenants.Namespac
 }
 
 func (a *app) newQuorum(name string, c config.Quorum) (q tenants.QuorumAccess, err error) {
-	if q.Namespaces, err = c.Selector(); err != nil || !c.HasSecret() {
+	q.Namespaces, err = c.Selector()
+	if err != nil || !c.HasSecret() {
 		return q, err
 	}
 	q.Copies, err = a.cacheOf(&corev1.Secret{}, "", podview.SecretName(name), tenants.TrimSecret)
