@@ -99,7 +99,8 @@ func (m *MissingSidecars) notInjected(ctx context.Context) ([]*metav1.ObjectMeta
 				out = append(out, meta.DeepCopy())
 			}
 		}
-		if more = list.Continue; more == "" {
+		more = list.Continue
+		if more == "" {
 			return out, nil
 		}
 	}

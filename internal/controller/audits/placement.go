@@ -76,7 +76,8 @@ func (p *Placement) check(ctx context.Context) error {
 	return nil
 }
 
-// reportStranded records an event at the second check, because one late heartbeat means little.
+// reportStranded reports the Redis Pods on silent machines. It records an event only at the second
+// check in a row, because one late heartbeat means little.
 func (p *Placement) reportStranded(pods []corev1.Pod) {
 	p.gauge.Reset()
 	silent := map[types.UID]int{}
@@ -87,7 +88,8 @@ func (p *Placement) reportStranded(pods []corev1.Pod) {
 			continue
 		}
 		p.gauge.WithLabelValues(pod.Name, redis.Node).Set(1)
-		if silent[pod.UID] = p.silent[pod.UID] + 1; silent[pod.UID] == 2 {
+		silent[pod.UID] = p.silent[pod.UID] + 1
+		if silent[pod.UID] == 2 {
 			s := placement.Stranded{Pod: redis}
 			p.Events.Eventf(pod, nil, corev1.EventTypeWarning, "RedisPodStranded", "Compare", "%s; %s", s.Found(), s.Advice())
 			p.Log.Info("redis pod on a silent machine", "pod", pod.Name, "node", redis.Node)

@@ -50,7 +50,8 @@ func (s *Standbys) check(ctx context.Context) error {
 		if !found {
 			continue
 		}
-		if reported[shared.Holder.UID] = true; !s.reported[shared.Holder.UID] {
+		reported[shared.Holder.UID] = true
+		if !s.reported[shared.Holder.UID] {
 			s.Events.Eventf(shared.Holder, nil, corev1.EventTypeWarning, "StandbysShareMachine", "Compare", "%s; %s",
 				shared.Found(), shared.Advice())
 		}
