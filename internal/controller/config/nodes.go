@@ -51,8 +51,8 @@ func (c *File) Unusable(name string) error {
 	return nil
 }
 
-// checkAnyUsable refuses a file with which the webhook would refuse every Pod. The controller's
-// rollout then stops, and its old replicas keep serving.
+// checkAnyUsable returns an error if no quorum is usable, because the webhook would then refuse
+// every Pod. The controller's rollout stops at that error, and its old replicas keep serving.
 func (c *File) checkAnyUsable() (first error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Quorums)) {
 		err := c.Unusable(name)
