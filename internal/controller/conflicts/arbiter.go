@@ -24,7 +24,7 @@ type Arbiter struct {
 // Rivals has the Pods that must not contend, each with a Pod that it conflicts with.
 type Rivals map[*corev1.Pod]*corev1.Pod
 
-// Decide takes the Pods of one lock.
+// Decide returns the Pods of one lock that must be paused, each with its rival.
 func (a Arbiter) Decide(ctx context.Context, pods []*corev1.Pod) (rivals Rivals, err error) {
 	var contenders []contender
 	for _, pod := range pods {
@@ -49,8 +49,8 @@ type contender struct {
 	claim   claim
 }
 
-// claim says how much a Pod has to lose. A Pod that is already paused comes last, so that a
-// decision stays when another Pod arrives.
+// claim ranks the Pods of a conflict: the Pod with the higher claim keeps contending. A Pod that is
+// already paused ranks last, so that a decision stays when another Pod arrives.
 type claim int
 
 const (
@@ -78,23 +78,26 @@ func bySeniority(a, b contender) int {
 		cmp.Compare(a.UID, b.UID))
 }
 
-// pauses reports whether this Pod pauses the other one, unless that is senior. Two Pods of older
-// releases stay as they are, because an upgrade must not stop a working holder. Users can give any
-// Pod the sidecar's labels and flags, so a Pod of another namespace needs access to the quorum.
+// pauses reports whether this Pod is a reason to pause the other one. Two Pods of older releases
+// stay as they are, because an upgrade must not stop a working holder. A Pod that has not run never
+// pauses one that has. Users can give any Pod the sidecar's labels and flags, so a Pod of another
+// namespace counts only if it may use the quorum.
 func (c contender) pauses(other contender, mayUse func(namespace, quorum string) bool) bool {
-	if !c.checked && !other.checked || c.claim < hasRun && other.claim >= hasRun || !c.list.Conflicts(other.list) {
+	bothFromOlderReleases := !c.checked && !other.checked
+	onlyOtherHasRun := c.claim < hasRun && other.claim >= hasRun
+	if bothFromOlderReleases || onlyOtherHasRun || !c.list.Conflicts(other.list) {
 		return false
 	}
 	status, _ := podview.ReadStatus(other.Annotations)
 	return c.Namespace == other.Namespace || mayUse(c.Namespace, status.Quorum)
 }
 
-// decide pauses each Pod that conflicts with a senior one. It pauses the senior Pod only if that
-// may not pause its junior.
+// decide pauses each Pod that conflicts with a Pod of a higher rank. It pauses the higher Pod
+// instead only if that one may not pause the lower one.
 func decide(contenders []contender, mayUse func(namespace, quorum string) bool) Rivals {
 	rivals := Rivals{}
 	var kept []contender // one for each list, release and namespace
-	findRival := func(c contender) bool {
+	recordRival := func(c contender) bool {
 		n := slices.IndexFunc(kept, func(k contender) bool { return rivals[k.Pod] == nil && k.pauses(c, mayUse) })
 		if n >= 0 {
 			rivals[c.Pod] = kept[n].Pod
@@ -106,13 +109,14 @@ func decide(contenders []contender, mayUse func(namespace, quorum string) bool) 
 		alike := func(k contender) bool {
 			return k.checked == c.checked && k.list == c.list && k.Namespace == c.Namespace
 		}
-		if !findRival(c) && !slices.ContainsFunc(kept, alike) {
+		paused := recordRival(c)
+		if !paused && !slices.ContainsFunc(kept, alike) {
 			kept = append(kept, c)
 		}
 	}
 	for _, c := range contenders {
 		if rivals[c.Pod] == nil {
-			findRival(c)
+			recordRival(c)
 		}
 	}
 	return rivals

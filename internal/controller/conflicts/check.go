@@ -54,8 +54,9 @@ func WayOut(a, b nodelist.List) string {
 		"; if both lists name the same servers, put the old one in the quorum's sameAs in podlease's chart"
 }
 
-// cachedRival also finds the Pods of older releases, which lack the labels. It reads each conflicting
-// Pod again, because the cache may not have seen its end.
+// cachedRival looks for a conflicting Pod in the cache. Unlike recentRival, it also finds the Pods
+// of older releases, which lack the labels. It reads each conflicting Pod again, because the cache
+// may not have seen its end.
 func (c Checker) cachedRival(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
 	others, err := PodsOf(ctx, c.Cached, nodelist.LockOf(pod))
 	if err != nil {
@@ -96,7 +97,8 @@ func (c Checker) recentRival(ctx context.Context, pod *corev1.Pod) (*corev1.Pod,
 				return &page.Items[n], nil
 			}
 		}
-		if options.Continue = page.Continue; page.Continue == "" {
+		options.Continue = page.Continue
+		if page.Continue == "" {
 			return nil, nil
 		}
 	}
