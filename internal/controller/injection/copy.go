@@ -33,7 +33,8 @@ func isCopy(pod *corev1.Pod) bool {
 	case pod.Labels[annotations.Injected] == "":
 		return true
 	}
-	return status.Pod != "" && status.Pod != podview.NameOf(pod) && !generatedFrom(status.Pod, pod.Name)
+	ownStatus := status.Pod == podview.NameOf(pod) || generatedFrom(status.Pod, pod.Name)
+	return status.Pod != "" && !ownStatus
 }
 
 // The API server shortens a generateName to this length, and adds such a suffix.

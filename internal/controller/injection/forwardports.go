@@ -18,9 +18,9 @@ func flagOf(r podplan.Route) string {
 	return "--port=" + port.String()
 }
 
-// moveName changes the number of the named port, so its hostPort leads to the forwarder too. The
-// port stays in its container: before Kubernetes 1.33, a Service finds no name in a native sidecar
-// (kubernetes/kubernetes#128850).
+// moveName gives the name of a forwarded port to the forwarder's number, so that Services and the
+// port's hostPort lead to the forwarder. The port stays in its container: before Kubernetes 1.33, a
+// Service finds no name in a native sidecar (kubernetes/kubernetes#128850).
 func (i *injector) moveName(r podplan.Route) {
 	i.Explain("port %s: the forwarder listens on %d, and the app on %d", r.Name, r.Listen, r.App)
 	c, port := podplan.NamedPort(i.Pod, r.Name)

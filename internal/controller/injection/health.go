@@ -31,7 +31,8 @@ func (i *injector) requiredProbe() string {
 
 // appHealth returns the value of the sidecar's --app-health, or an empty string.
 func (i *injector) appHealth() string {
-	if h := i.Set.AppHealth; h != annotations.Auto && h != annotations.Off && !i.Exec {
+	h := i.Set.AppHealth
+	if isAddress := h != annotations.Auto && h != annotations.Off; isAddress && !i.Exec {
 		return h
 	}
 	address := i.requiredProbe()
@@ -45,7 +46,8 @@ func (i *injector) appHealth() string {
 func (i *injector) healthEnv() (env []corev1.EnvVar) {
 	if i.FollowsProbes && slices.ContainsFunc(podview.OtherContainers(i.Pod), i.canBeUnready) {
 		spec := podview.SpecOf(i.App, i.appProbe())
-		if spec.From = i.probeSources(); i.requiredProbe() != "" {
+		spec.From = i.probeSources()
+		if i.requiredProbe() != "" {
 			spec.URL = "" // --app-health has it
 		}
 		env = append(env, corev1.EnvVar{Name: appProbeVariable, Value: escape(spec.String())})
@@ -68,12 +70,13 @@ func (i *injector) probeSources() []netip.Addr {
 	return nil
 }
 
-// canBeUnready is true for each container beside podlease exec: its probes pass on a standby, but it
-// may still crash.
+// canBeUnready reports whether the kubelet may call a container unready. With podlease exec, that
+// is so for each container but the app: its probes pass on a standby, but it may still crash.
 func (i *injector) canBeUnready(c *corev1.Container) bool {
 	return c.ReadinessProbe != nil || c.StartupProbe != nil || i.Exec && c.Name != i.App.Name
 }
 
+// verdicts names the containers for which the kubelet's verdict on readiness counts.
 func (i *injector) verdicts() (v podview.Verdicts) {
 	if !i.FollowsProbes {
 		return v

@@ -50,18 +50,15 @@ func ignored(m podsettings.Metadata, inst podsettings.Installation) []string {
 func (s Settings) checkQuorum(namespace, name string) *field.Error {
 	switch q := s.Quorums[name]; {
 	case q.Forbidden:
-		return forbidden(namespace, name)
+		return field.Forbidden(podplan.AnnotationPath(annotations.Quorum), fmt.Sprintf(
+			"namespace %q may not use quorum %q: "+
+				"choose another quorum, or add the namespace to quorums.%[2]s.namespaces in podlease's chart",
+			namespace, name))
 	case q.Unusable != nil:
 		return field.Invalid(podplan.AnnotationPath(annotations.Quorum), name,
 			fmt.Sprintf("%v: correct this value of podlease's chart, or choose another quorum", q.Unusable))
 	}
 	return nil
-}
-
-func forbidden(namespace, quorum string) *field.Error {
-	return field.Forbidden(podplan.AnnotationPath(annotations.Quorum), fmt.Sprintf("namespace %q may not use quorum %q: "+
-		"choose another quorum, or add the namespace to quorums.%[2]s.namespaces in podlease's chart",
-		namespace, quorum))
 }
 
 func refusal(errs field.ErrorList) error {

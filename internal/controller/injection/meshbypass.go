@@ -20,8 +20,8 @@ func (i *injector) bypassMesh() {
 	i.redirect = redirectOf(i.Pod)
 	m, port := i.redirect.mesh, strconv.Itoa(int(i.Set.HTTPPort))
 	earlier, _ := podview.ReadStatus(i.Pod.Annotations)
-	i.meshBypass = m.setup != "" && i.redirect.ordinary && i.Set.Value(annotations.MeshBypass) != annotations.Off &&
-		(earlier.MeshBypass || !m.excludes(i.Pod, port))
+	allowed := m.setup != "" && i.redirect.ordinary && i.Set.Value(annotations.MeshBypass) != annotations.Off
+	i.meshBypass = allowed && (earlier.MeshBypass || !m.excludes(i.Pod, port))
 	if !i.meshBypass {
 		return
 	}

@@ -86,7 +86,8 @@ func (i *injector) wrapReadiness(c *corev1.Container) {
 		}
 	}
 	before := wrapped(c.ReadinessProbe)
-	if i.wrapProbe(c, c.ReadinessProbe); !wrapped(c.ReadinessProbe) {
+	i.wrapProbe(c, c.ReadinessProbe)
+	if !wrapped(c.ReadinessProbe) {
 		return
 	}
 	setVariable(c, "PODLEASE_REPORT_TO", fmt.Sprintf("http://127.0.0.1:%d", i.Set.HTTPPort+1))
@@ -116,7 +117,8 @@ func (i *injector) podProbes() (list []probe.PodProbe) {
 			if kind == probe.Liveness || c != i.App { // this delay says nothing about the start of the command
 				spec.InitialDelaySeconds = 0
 			}
-			if spec.From = i.probeSources(); wrapped(p) && (spec.URL != "" || reported) {
+			spec.From = i.probeSources()
+			if wrapped(p) && (spec.URL != "" || reported) {
 				list = append(list, probe.PodProbe{Container: c.Name, Kind: kind, Spec: spec})
 			}
 		}

@@ -43,8 +43,9 @@ func keepChanges(pod *corev1.Pod, wanted []corev1.Container) (written string) {
 	return strings.Join(sums.now, " ")
 }
 
-// merge never takes the command, the arguments, the ports, the hooks or the restart rules from
-// have, because they decide whether the Pod is guarded.
+// merge returns want with the changes that other webhooks have made in have. It never copies the
+// command, the arguments, the ports, the hooks or the restart rules, because they decide whether
+// the Pod is guarded.
 func (s *checksums) merge(have, want corev1.Container) corev1.Container {
 	c, name := want, want.Name
 	keep(s, name+" image", &c.Image, have.Image)
@@ -73,7 +74,8 @@ func wantedBefore[T any](s *checksums, field string, want T) bool {
 }
 
 func keep[T any](s *checksums, field string, want *T, have T) {
-	if wantedBefore(s, field, *want) {
+	unchanged := wantedBefore(s, field, *want)
+	if unchanged {
 		*want = have
 	}
 }
@@ -81,14 +83,19 @@ func keep[T any](s *checksums, field string, want *T, have T) {
 // keepProbe keeps a rewritten probe of c. It undoes the removal or addition of a probe, because the
 // annotations readiness and on-loss depend on which probes exist.
 func (s *checksums) keepProbe(field string, c corev1.Container, want **corev1.Probe, have *corev1.Probe) {
+	if *want == nil {
+		return
+	}
 	// A rewritten probe has the number of the port, so it is stale if that number changes.
-	if *want != nil && wantedBefore(s, field+string(mustJSON(c.Ports)), *want) && have != nil {
+	unchanged := wantedBefore(s, field+string(mustJSON(c.Ports)), *want)
+	if unchanged && have != nil {
 		*want = have
 	}
 }
 
-// withOtherVariables adds the variables that only have has. After a change of the settings, those
-// of podlease's programs may be left over from the old settings.
+// withOtherVariables adds the Pod's present variables to the wanted ones. If the settings have
+// changed, it omits the variables of podlease's programs, which may be left over from the old
+// settings.
 func withOtherVariables(want, have []corev1.EnvVar, sameSettings bool) []corev1.EnvVar {
 	for _, e := range have {
 		if !slices.ContainsFunc(want, func(o corev1.EnvVar) bool { return o.Name == e.Name }) &&

@@ -69,9 +69,10 @@ func restartRules() []corev1.ContainerRestartRule {
 	}}
 }
 
-// restartEnv returns no flags, because an older sidecar would refuse them. The containers of a Pod
-// share /dev/shm, and it outlasts their restart. Unlike an emptyDir, it needs no option of kubectl
-// drain. With hostIPC it is the machine's, so the file has the Pod's UID in its name.
+// restartEnv returns the settings for on-loss: restart. They are variables, because an older
+// sidecar would refuse flags. The file of orders is in /dev/shm, which the containers of a Pod
+// share, and which outlasts their restart. Unlike an emptyDir, it needs no option of kubectl drain.
+// With hostIPC it is the machine's, so the file has the Pod's UID in its name.
 func (i *injector) restartEnv() []corev1.EnvVar {
 	if i.Set.OnLoss != annotations.OnLossRestart {
 		return nil
@@ -159,7 +160,8 @@ func fromField(name, path string) corev1.EnvVar {
 	}}
 }
 
-// ownProbe sets no host, because the Pod security standard "restricted" refuses probes with a host.
+// ownProbe returns a probe of the sidecar. It sets no host, because the Pod security standard
+// "restricted" refuses probes with a host.
 func ownProbe(path string, period, failures int32) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path,
