@@ -137,7 +137,8 @@ func (c *Controller) markUnlessAlive(ctx context.Context, node string, pods []*c
 // mostWitnesses limits how many standbys the controller reads for one mark.
 const mostWitnesses = 16
 
-// witnesses returns the cached Pods of the same lock that can justify a mark.
+// witnesses returns the cached Pods of the same lock that run on live machines, and are active or
+// Ready. They show that the lock and its Services can do without the given Pod.
 func (c *Controller) witnesses(ctx context.Context, pod *corev1.Pod) (out []*corev1.Pod, err error) {
 	election, ok := podcache.ElectionOf(pod)
 	if !ok {

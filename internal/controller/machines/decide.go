@@ -35,8 +35,9 @@ func candidateOf(pod *corev1.Pod, roleLabel string, last heartbeat, now time.Tim
 	}
 }
 
-// suspect reports whether the Pod may cost clients their connections. If a marked Pod is Ready
-// again, its kubelet lives.
+// suspect reports whether Services still send connections to the Pod although its machine is
+// silent, and another Pod could take them. A Pod that is Ready again after a mark is no suspect,
+// because its kubelet lives.
 func (c candidate) suspect() bool {
 	return c.machine == silent && c.ready && c.replaceable && !c.marked
 }

@@ -27,11 +27,11 @@ func (s state) missing() bool { return s == silent || s == lost }
 
 // heartbeat is the last renewal of a node's Lease.
 type heartbeat struct {
-	at         time.Time     // of its arrival; the clock of the machine does not count
-	duration   time.Duration // of the Lease, 40 s by default
-	version    string        // of the Lease
-	doubtUntil time.Time     // a missing heartbeat means nothing before this time
-	marked     []types.UID   // the Pods that the controller has marked since then
+	at                time.Time     // of its arrival; the clock of the machine does not count
+	duration          time.Duration // of the Lease, 40 s by default
+	version           string        // of the Lease
+	delayAllowedUntil time.Time     // a missing heartbeat means nothing before this time
+	marked            []types.UID   // the Pods that the controller has marked since then
 	// listed means that the controller has only found the Lease, whose last renewal may be of any age.
 	listed  bool
 	silence Silence // the latest one that has ended
@@ -57,7 +57,7 @@ func (b heartbeat) state(now time.Time) state {
 		return unknown
 	case now.Before(b.due()) && !b.listed:
 		return alive
-	case now.Before(b.doubtUntil), b.listed && now.Before(b.at.Add(b.duration)):
+	case now.Before(b.delayAllowedUntil), b.listed && now.Before(b.at.Add(b.duration)):
 		return unknown
 	case b.listed, b.outdated(now):
 		return lost
@@ -108,14 +108,14 @@ func (h *heartbeats) noteMark(node string, pod types.UID) {
 	}
 }
 
-// doubt gives all machines two more intervals for their next heartbeat. While the API server fails,
+// allowDelay gives all machines two more intervals for their next heartbeat. While the API server fails,
 // no heartbeat arrives. Afterwards, a kubelet may still wait for a timeout, and then for a back-off.
-func (h *heartbeats) doubt(now time.Time) {
+func (h *heartbeats) allowDelay(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for node, b := range h.last {
 		if b.state(now) != lost {
-			b.doubtUntil = now.Add(b.duration / 2)
+			b.delayAllowedUntil = now.Add(b.duration / 2)
 			h.last[node] = b
 		}
 	}

@@ -40,7 +40,7 @@ func (l *nodeLeases) Start(ctx context.Context) error {
 	failing := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		err := l.watch(ctx)
-		l.doubt(time.Now())
+		l.allowDelay(time.Now())
 		if err != nil && !failing && ctx.Err() == nil {
 			l.log.Error(err, "a dead machine stays in Services until Kubernetes notices: "+
 				"check the API server, and the Role podlease-heartbeats in kube-node-lease")
@@ -50,7 +50,8 @@ func (l *nodeLeases) Start(ctx context.Context) error {
 	return nil
 }
 
-// watch counts only changes as heartbeats. A watch begins with all existing Leases, whose age is unknown.
+// watch records heartbeats until one watch of the Leases ends. Only a change of a Lease counts as a
+// heartbeat, because a watch begins with all existing Leases, whose age is unknown.
 func (l *nodeLeases) watch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, watchTime+time.Minute)
 	defer cancel()
@@ -68,13 +69,13 @@ func (l *nodeLeases) watch(ctx context.Context) error {
 		case event.Type == watch.Deleted:
 			l.forget(lease.Name)
 		case lease.ResourceVersion != l.of(lease.Name).version:
-			l.found(lease, event.Type == watch.Modified)
+			l.recordLease(lease, event.Type == watch.Modified)
 		}
 	}
 	return nil
 }
 
-func (l *nodeLeases) found(lease *coordinationv1.Lease, renewed bool) {
+func (l *nodeLeases) recordLease(lease *coordinationv1.Lease, renewed bool) {
 	b := heartbeat{at: time.Now(), version: lease.ResourceVersion, listed: !renewed}
 	if seconds := lease.Spec.LeaseDurationSeconds; seconds != nil {
 		b.duration = time.Duration(*seconds) * time.Second
@@ -92,10 +93,10 @@ func (l *nodeLeases) confirm(ctx context.Context, node string) error {
 	case apierrors.IsNotFound(err): // Kubernetes removes the Pods of a deleted node
 		l.forget(node)
 	case err != nil:
-		l.doubt(time.Now())
+		l.allowDelay(time.Now())
 		return fmt.Errorf("read the Lease of node %s: %w", node, err)
 	case seen != "" && seen != lease.ResourceVersion:
-		l.found(lease, true)
+		l.recordLease(lease, true)
 	}
 	return nil
 }

@@ -20,16 +20,16 @@ const (
 	restoreTime = time.Minute
 )
 
-// Status is what the controller knows about the machine of a Pod. The zero value means that nothing
-// speaks against it.
+// Status is what the controller knows about the machine of a Pod. The zero value means that the
+// controller knows of no problem.
 type Status struct {
 	// Silent means that the kubelet does not report. The Pod's status is out of date, and no annotation
 	// reaches its sidecar.
 	Silent bool
-	// GivenUp is a time after which Kubernetes counts as having given the Pod up, unless the kubelet
-	// reports before. It is zero if nothing points to that.
+	// GivenUp is the time from which the controller assumes that Kubernetes has given the Pod up,
+	// unless the kubelet reports before. It is zero if there is no sign of that.
 	GivenUp time.Time
-	// LastSilence is the latest one that has ended.
+	// LastSilence is the machine's latest silence that has ended.
 	LastSilence Silence
 }
 
@@ -38,7 +38,8 @@ type Silence struct{ From, Until time.Time }
 
 // Covers reports whether a moment is in the silence.
 func (s Silence) Covers(t time.Time) bool {
-	return !s.Until.IsZero() && !t.Before(s.From.Truncate(time.Second)) && !t.After(s.Until)
+	outside := t.Before(s.From.Truncate(time.Second)) || t.After(s.Until)
+	return !s.Until.IsZero() && !outside
 }
 
 // Of returns the status of a Pod's machine.
@@ -51,7 +52,7 @@ func statusOf(pod *corev1.Pod, last heartbeat, now time.Time) Status {
 	m := Status{Silent: machine.missing() || stranded, LastSilence: last.silence}
 	switch {
 	case machine == lost, machine == silent && (pod.DeletionTimestamp != nil || stranded && !marked(pod)):
-		m.GivenUp = last.at // in the past of each caller, whenever it has read its clock
+		m.GivenUp = last.at // this time has passed for each caller, whenever it has read its clock
 	case machine == silent: // Kubernetes leaves no trace on a Pod that was unready before
 		m.GivenUp = last.at.Add(2 * last.duration)
 	case stranded:

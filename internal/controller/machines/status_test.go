@@ -28,7 +28,7 @@ func TestWhenAPodIsGivenUp(t *testing.T) {
 	evicted := ready.DeepCopy()
 	evicted.DeletionTimestamp = &metav1.Time{Time: now}
 	afterOutage := beat(5 * time.Minute)
-	afterOutage.doubtUntil = now.Add(time.Second)
+	afterOutage.delayAllowedUntil = now.Add(time.Second)
 	for name, c := range map[string]struct {
 		pod  *corev1.Pod
 		last heartbeat

@@ -84,7 +84,7 @@ func (w *world) until(second int) {
 	for ; w.now < time.Duration(second)*time.Second; w.now += tick {
 		now := time.Unix(1, 0).Add(w.now)
 		if w.blind {
-			w.seen.doubt(now)
+			w.seen.allowDelay(now)
 		}
 		for name, at := range w.renewAt {
 			if at != w.now {
