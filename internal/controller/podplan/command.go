@@ -14,7 +14,8 @@ import (
 // chooseCommand finds the command that podlease exec runs.
 func (p *Plan) chooseCommand() {
 	p.App.Command, p.App.Args = unwrapped(p.App.Command), unwrapped(p.App.Args)
-	if p.Command = p.appCommand(); len(p.Command) == 0 {
+	p.Command = p.appCommand()
+	if len(p.Command) == 0 {
 		p.Errors = append(p.Errors, p.missingCommand())
 		return
 	}

@@ -10,10 +10,12 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// onDelete resolves auto. An app with a preStop hook still serves during the hook. A command under
-// podlease exec may act until it ends, and a drain would give it only the stop budget. Any other
-// app gets SIGTERM at once. Behind the forwarder, clients must not wait for an app that ends
-// slowly, unless on-loss says that only its end stops it from acting.
+// onDelete returns the value of podlease.io/on-delete, and chooses one for auto. A Pod retires if
+// its app has a preStop hook, during which it still serves. It also retires under podlease exec,
+// because the command may act until it ends, and a drain would give it only the stop budget. Any
+// other app gets SIGTERM at once, so its Pod drains. But a Pod with the forwarder steps down, so
+// that clients do not wait for a slow end, unless on-loss says that only the app's end stops it
+// from acting.
 func (p *Plan) onDelete() string {
 	switch choice := p.Set.Value(annotations.OnDelete); {
 	case choice != annotations.Auto:
@@ -39,7 +41,8 @@ func (p *Plan) grace() time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// delaysItsEnd ignores the hook that an earlier call has added for the forwarder.
+// delaysItsEnd reports whether one of the user's containers has a preStop hook. It ignores the hook
+// that an earlier call of the webhook has added for the forwarder.
 func (p *Plan) delaysItsEnd(c corev1.Container) bool {
 	if c.Lifecycle == nil || c.Lifecycle.PreStop == nil || slices.Contains(injectedContainers, c.Name) {
 		return false

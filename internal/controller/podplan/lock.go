@@ -35,15 +35,17 @@ type Request struct {
 func (p *Plan) followNamespace(req Request) {
 	earlier, injected := podview.ReadStatus(p.Pod.Annotations)
 	namespace, name, _ := strings.Cut(earlier.Lock, "/")
-	if injected && earlier.Lock == p.Pod.Annotations[annotations.Lock] && name != "" && namespace != req.Namespace &&
-		!strings.HasPrefix(earlier.Lock, annotations.SharedLocks) {
+	hasEarlierLock := injected && earlier.Lock == p.Pod.Annotations[annotations.Lock]
+	ofOtherNamespace := name != "" && namespace != req.Namespace
+	if hasEarlierLock && ofOtherNamespace && !strings.HasPrefix(earlier.Lock, annotations.SharedLocks) {
 		p.Pod.Annotations[annotations.Lock] = req.Namespace + "/" + name
 		p.Explain("lock %s/%s: the Pod comes from namespace %s", req.Namespace, name, namespace)
 	}
 }
 
 func (p *Plan) chooseLock(req Request) {
-	if p.Lock = p.Set.Lock; p.Lock != "" {
+	p.Lock = p.Set.Lock
+	if p.Lock != "" {
 		if earlier, _ := podview.ReadStatus(p.Pod.Annotations); earlier.Lock == p.Lock {
 			p.UnstableName = earlier.UnstableName
 		}

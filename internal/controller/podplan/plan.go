@@ -81,7 +81,8 @@ func Resolve(pod *corev1.Pod, req Request, inst podsettings.Installation) *Plan 
 	p := &Plan{Outline: OutlineOf(pod), RoleLabel: cmp.Or(inst.RoleLabel, annotations.Role)}
 	p.followNamespace(req)
 	meta := podsettings.Metadata{Namespace: req.Namespace, Annotations: p.Pod.Annotations, Labels: pod.Labels}
-	if p.Set, p.Warnings, p.Errors = podsettings.Parse(meta, inst); p.Set != nil {
+	p.Set, p.Warnings, p.Errors = podsettings.Parse(meta, inst)
+	if p.Set != nil {
 		p.decide(req)
 	}
 	for n, err := range p.Errors {

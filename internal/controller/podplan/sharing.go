@@ -42,7 +42,8 @@ func (o Outline) SharingOf(number int32) Sharing {
 	return Shared
 }
 
-// kubeletCalls looks at the hooks, and at the probes that do not run under podlease exec probe.
+// kubeletCalls reports whether the kubelet connects to a port for one of the container's hooks or
+// probes. Probes that run under podlease exec probe do not count.
 func (o Outline) kubeletCalls(c *corev1.Container, number int32) bool {
 	is := func(port intstr.IntOrString) bool {
 		return port.IntValue() == int(number) || slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool {
