@@ -38,7 +38,8 @@ func (w Workload) misplaced() []podplan.Finding {
 	for _, k := range podsettings.Keys() {
 		differs := func(outside map[string]string) bool {
 			v, set := outside[k.Name]
-			return set && v != w.Template.Annotations[k.Name] && v != w.Template.Labels[k.Name]
+			inTemplate := v == w.Template.Annotations[k.Name] || v == w.Template.Labels[k.Name]
+			return set && !inTemplate
 		}
 		if k.Author != podsettings.Podlease && slices.ContainsFunc(w.outside, differs) {
 			keys = append(keys, k.Name)
@@ -70,7 +71,11 @@ func (w Workload) reachesStandbys(c Cluster) []podplan.Finding {
 	var out []podplan.Finding
 	for _, s := range c.Services {
 		direct := func(p corev1.ServicePort) bool {
-			return w.mayReachApp(p) && !w.isForwarded(s, p) && (!w.Forwards() || !w.isForMetrics(s, p))
+			if !w.mayReachApp(p) || w.isForwarded(s, p) {
+				return false
+			}
+			metricsBesideForwarder := w.Forwards() && w.isForMetrics(s, p)
+			return !metricsBesideForwarder
 		}
 		if w.selectedBy(s, c) && s.Spec.Selector[c.roleLabel()] == "" && s.Spec.ClusterIP != corev1.ClusterIPNone &&
 			slices.ContainsFunc(s.Spec.Ports, direct) {
@@ -134,7 +139,8 @@ func (w Workload) mayReachApp(port corev1.ServicePort) bool {
 
 // unstableLock finds a workload that a program may create anew for each revision or run.
 func (w Workload) unstableLock() []podplan.Finding {
-	if !w.generated || w.Template.Annotations[annotations.Lock] != "" || w.request().CronJob != "" {
+	hasStableLock := w.Template.Annotations[annotations.Lock] != "" || w.request().CronJob != ""
+	if !w.generated || hasStableLock {
 		return nil
 	}
 	return podplan.UnstableLockName(w.Kind + " " + w.Name)

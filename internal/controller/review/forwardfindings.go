@@ -47,8 +47,8 @@ func (w Workload) bypasses(c Cluster) (out []podplan.Finding) {
 	for _, r := range w.Routes {
 		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return leadsTo(w.Outline, s, r.Listen) })
 		for _, s := range services {
-			if r.Sharing != podplan.Shared && leadsTo(w.Outline, s, r.App) &&
-				(!isHeadless(s) || !served && s.Spec.Selector[c.roleLabel()] == "") {
+			accepted := isHeadless(s) && (served || s.Spec.Selector[c.roleLabel()] != "")
+			if r.Sharing != podplan.Shared && leadsTo(w.Outline, s, r.App) && !accepted {
 				out = append(out, bypass(r, s)...)
 			}
 		}
@@ -88,7 +88,8 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 			continue
 		}
 		for _, p := range s.Spec.Ports {
-			if !forwarded(p) && p.TargetPort.StrVal != podview.PortName && !w.isForMetrics(s, p) {
+			accepted := forwarded(p) || p.TargetPort.StrVal == podview.PortName || w.isForMetrics(s, p)
+			if !accepted {
 				out = append(out, podplan.Found(podplan.PortNotForwarded,
 					fmt.Sprintf("add it to %s, or move it to a Service that selects %s: %s",
 						annotations.Forward, c.roleLabel(), annotations.RoleActive),
@@ -100,7 +101,8 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 	return out
 }
 
-// forwardHints says what the objects need that the review does not see.
+// forwardHints says what the forwarder needs from objects that the review cannot see, such as
+// NetworkPolicies and future Services.
 func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 	hasService, needed := len(w.Services(c)) > 0, c.NeededPorts(w.Outline)
 	for _, r := range w.Routes {

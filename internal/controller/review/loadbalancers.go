@@ -37,10 +37,11 @@ func IgnoresReadiness(s *corev1.Service, readiness string) bool {
 	return gke || ipTargets && readiness == annotations.ReadinessGate
 }
 
-// ignoredReadiness accepts the forwarder, with which each standby can take clients.
+// ignoredReadiness finds a load balancer that also sends clients to unready standbys. That is no
+// problem with the forwarder, with which each standby can take clients.
 func (w Workload) ignoredReadiness(s *corev1.Service, c Cluster) []podplan.Finding {
-	if !w.gated() || w.Forwards() || s.Spec.Selector[c.roleLabel()] != "" ||
-		!IgnoresReadiness(s, w.Pod.Annotations[annotations.Readiness]) {
+	reachesOnlyActive := w.Forwards() || s.Spec.Selector[c.roleLabel()] != ""
+	if !w.gated() || reachesOnlyActive || !IgnoresReadiness(s, w.Pod.Annotations[annotations.Readiness]) {
 		return nil
 	}
 	return podplan.Found(podplan.ReadinessIgnored,

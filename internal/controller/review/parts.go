@@ -68,7 +68,7 @@ func (w Workload) StandsBy() bool {
 	return w.Exec && w.Mode != annotations.ModeCron && second
 }
 
-// PartFindings reports the parts of a workload that stands by.
+// PartFindings reports the parts of a workload that has standbys, even if only in a rollout.
 func (w Workload) PartFindings(claims []*corev1.PersistentVolumeClaim) (out []podplan.Finding) {
 	if !w.StandsBy() {
 		return nil
@@ -108,7 +108,7 @@ func (w Workload) containerParts(c corev1.Container) (parts []Part) {
 	return parts
 }
 
-// acts is false for a hook that only sleeps.
+// acts reports whether a hook exists, and does more than sleep.
 func acts(hook *corev1.LifecycleHandler) bool {
 	if hook == nil || hook.Exec == nil {
 		return hook != nil && hook.Sleep == nil

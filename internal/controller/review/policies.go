@@ -45,7 +45,8 @@ func (c Cluster) isolating(pod Endpoint, direction networkingv1.PolicyType) []*n
 	})
 }
 
-// limits knows the API server's default, because a manifest may omit policyTypes.
+// limits reports whether a policy limits connections in a direction. It applies the API server's
+// default, because a manifest may omit policyTypes.
 func limits(p *networkingv1.NetworkPolicy, direction networkingv1.PolicyType) bool {
 	if len(p.Spec.PolicyTypes) == 0 {
 		return direction == ingress || len(p.Spec.Egress) > 0

@@ -95,8 +95,9 @@ func (c Cluster) policyFindings(o podplan.Outline) (out []podplan.Finding) {
 	return out
 }
 
-// closedPort tells two cases apart. If no client at all passes a Service, the workload is down. If
-// only some rules lack the port, their clients may well use the Pod's other number.
+// closedPort reports a needed port that the NetworkPolicies close. If they close it for all clients
+// of a Service, the workload is down. If only some rules lack the port, that may be harmless,
+// because their clients may use the Pod's other number.
 func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.Finding) {
 	remedy := fmt.Sprintf("allow the same clients at port %d; podlease adopt prints such a policy", port.Number)
 	policies := c.isolating(c.endpoint(o.Pod, annotations.RoleActive), ingress)

@@ -110,7 +110,8 @@ func (c Cluster) containerLimits(injected *corev1.Pod) (out []podplan.Finding) {
 	return out
 }
 
-// podLimits omits the bounds that the Pod breaks without podlease too.
+// podLimits finds the bounds of a LimitRange that the whole Pod breaks. It omits those that the Pod
+// breaks without podlease too.
 func (c Cluster) podLimits(plain, injected *corev1.Pod) (out []podplan.Finding) {
 	size := sizeOf(injected)
 	for _, item := range c.limitsOf(injected.Namespace, corev1.LimitTypePod) {

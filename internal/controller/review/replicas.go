@@ -102,8 +102,9 @@ func (u Write) Findings() (out []podplan.Finding) {
 	return out
 }
 
-// hasOldPod finds what no template shows: a Pod of an unfinished rollout, one that has missed the
-// webhook, or an orphan that a new workload adopts.
+// hasOldPod reports whether a Pod runs its app without the guard that the new template has. No
+// template shows such a Pod: it is from an unfinished rollout, has missed the webhook, or is an
+// orphan that a new workload adopts.
 func (u Write) hasOldPod() bool {
 	w := u.Written
 	return slices.ContainsFunc(u.Pods, func(pod corev1.Pod) bool {

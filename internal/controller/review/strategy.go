@@ -95,8 +95,9 @@ func (w Workload) trialGap(c Cluster) []podplan.Finding {
 	publishes := func(s *corev1.Service) bool {
 		return w.selectedBy(s, c) && s.Spec.PublishNotReadyAddresses && s.Spec.Selector[c.roleLabel()] != ""
 	}
-	if !w.Exec || !w.Listens() || w.Forwards() ||
-		oldPods != 1 || minReady >= trialSeconds || slices.ContainsFunc(c.Services, publishes) {
+	needsEndpoint := w.Exec && w.Listens() && !w.Forwards()
+	keepsEndpoint := oldPods != 1 || minReady >= trialSeconds || slices.ContainsFunc(c.Services, publishes)
+	if !needsEndpoint || keepsEndpoint {
 		return nil
 	}
 	return podplan.Found(podplan.TrialGap, fmt.Sprintf("set spec.minReadySeconds: %d", trialSeconds),

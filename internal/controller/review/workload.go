@@ -151,8 +151,9 @@ func (w Workload) pod() *corev1.Pod {
 func (w Workload) withoutProbe() []podplan.Finding {
 	set := w.Template.Annotations
 	endless := w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
-	asks := set[annotations.AppHealth] == "" || set[annotations.AppHealth] == annotations.Auto
-	if !endless || !asks || w.Exec || w.App != nil && w.App.ReadinessProbe != nil {
+	followsProbe := set[annotations.AppHealth] == "" || set[annotations.AppHealth] == annotations.Auto
+	hasProbe := w.App != nil && w.App.ReadinessProbe != nil
+	if !endless || !followsProbe || w.Exec || hasProbe {
 		return nil
 	}
 	return podplan.Found(podplan.OtherWarning,
