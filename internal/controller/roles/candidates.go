@@ -23,14 +23,14 @@ type candidate struct {
 	alive    bool   // false for a finished Pod, and during deletion
 	active   bool
 	app      appState
-	known    corev1.PodCondition // podlease.io/command-works, as the last plan has left it
+	gate     corev1.PodCondition // the condition podlease.io/command-works, as the last plan has left it
 	trial    trialRecord
 	machine  machines.Status
 }
 
 func newCandidate(pod *corev1.Pod, roleLabel string) candidate {
 	return candidate{
-		Pod: pod, workload: workloadOf(pod), revision: revisionOf(pod), app: appOf(pod), known: commandCondition(pod),
+		Pod: pod, workload: workloadOf(pod), revision: revisionOf(pod), app: appOf(pod), gate: commandCondition(pod),
 		alive:  pod.DeletionTimestamp == nil && !podview.Finished(pod),
 		active: pod.Labels[roleLabel] == annotations.RoleActive, trial: readTrial(pod),
 	}
@@ -53,9 +53,9 @@ func newCandidates(f facts) []candidate {
 	return out
 }
 
-// those returns the candidates for which a function is true.
-func those(candidates []candidate, are func(candidate) bool) []candidate {
-	return slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool { return !are(c) })
+// filter returns the candidates for which keep is true.
+func filter(candidates []candidate, keep func(candidate) bool) []candidate {
+	return slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool { return !keep(c) })
 }
 
 // workloadOf identifies the workload of a Pod. Several workloads can share a lock.
@@ -90,14 +90,14 @@ func commandCondition(pod *corev1.Pod) corev1.PodCondition {
 	return podview.Condition(pod, annotations.CommandWorks)
 }
 
-// sidecarSays returns the reason of the condition podlease.io/active.
-func (c candidate) sidecarSays() string {
+// sidecarReason returns the reason of the condition podlease.io/active.
+func (c candidate) sidecarReason() string {
 	return podview.Condition(c.Pod, annotations.ActiveCondition).Reason
 }
 
 // trusted reports whether the Pod's revision has passed its trial, or has needed none.
 func (c candidate) trusted() bool {
-	return isProof(c.known.Reason) || c.known.Reason == oldRevision || c.known.Reason == ""
+	return isProof(c.gate.Reason) || c.gate.Reason == oldRevision || c.gate.Reason == ""
 }
 
 func (c candidate) gone() bool { return !c.alive }

@@ -18,10 +18,10 @@ type appState struct {
 	// ended is the last end of the container, or nil if it has never ended.
 	ended *corev1.ContainerStateTerminated
 	ready bool
-	// serves means that the container has a startup or readiness probe, and so must keep running.
-	serves bool
-	// verdictAfter is when the kubelet has noticed a command that never passes its readiness probe.
-	// It is zero without that probe.
+	// mustKeepRunning means that the container has a startup or readiness probe, and so must keep running.
+	mustKeepRunning bool
+	// verdictAfter is how long the kubelet needs to report a command that never passes its
+	// readiness probe. It is zero without that probe.
 	verdictAfter time.Duration
 }
 
@@ -29,7 +29,7 @@ func appOf(pod *corev1.Pod) (a appState) {
 	injected, _ := podview.ReadStatus(pod.Annotations)
 	a.name = injected.App
 	if c := podview.Named(pod.Spec.Containers, a.name); c != nil {
-		a.serves = c.StartupProbe != nil || c.ReadinessProbe != nil
+		a.mustKeepRunning = c.StartupProbe != nil || c.ReadinessProbe != nil
 		if c.ReadinessProbe != nil {
 			a.verdictAfter = podview.ReadinessOf(c).Lag() + timing.StatusDelay
 		}
@@ -59,7 +59,9 @@ func lastEnd(s corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 }
 
 // finished reports whether the command has done its work.
-func (a appState) finished() bool { return a.ended != nil && a.ended.ExitCode == 0 && !a.serves }
+func (a appState) finished() bool {
+	return a.ended != nil && a.ended.ExitCode == 0 && !a.mustKeepRunning
+}
 
 // startedAt returns when the term and the last of the user's containers have started. It is zero
 // unless the Pod is active and the kubelet calls these containers ready.

@@ -61,8 +61,8 @@ type Controller struct {
 // memory is what the controller knows about a lock beyond its Pods.
 type memory struct {
 	deliveries deliveries
-	// doubted has the last term whose label the controller has cleared.
-	doubted map[election]term
+	// lastCleared has, for each election, the last term whose role label the controller has cleared.
+	lastCleared map[election]term
 }
 
 // SetupWithManager registers the controller and its metric.
@@ -122,7 +122,7 @@ func (c *Controller) reconcile(ctx context.Context, l lock) (ctrl.Result, error)
 		s, incomplete := c.observe(ctx, e, pods, m)
 		s.rivals = rivals
 		next.requeue(s.plan.requeueAfter)
-		err = errors.Join(err, incomplete, c.write(ctx, s, func(cleared term) { m.doubted[e] = cleared }))
+		err = errors.Join(err, incomplete, c.write(ctx, s, func(cleared term) { m.lastCleared[e] = cleared }))
 	}
 	if err != nil {
 		return ctrl.Result{}, err
@@ -143,13 +143,14 @@ func byElection(pods []*corev1.Pod) map[election][]*corev1.Pod {
 	return groups
 }
 
-// observe returns as much as it can find out, so that an unreadable owner delays no pause.
+// observe collects the decisions about one election. After an error, it still returns those that it
+// has made, so that an unreadable owner delays no pause.
 func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod, m *memory) (situation, error) {
 	s := situation{pods: pods, roleLabel: c.RoleLabel, now: time.Now()}
 	if e.Lock == "" {
 		return s, nil
 	}
-	s.stale = stale(pods, c.RoleLabel, m.doubted[e])
+	s.stale = stale(pods, c.RoleLabel, m.lastCleared[e])
 	paused, err := c.Pauses.Paused(ctx, e.Namespace, e.Lock)
 	if err != nil {
 		return s, err
@@ -170,7 +171,8 @@ func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod
 	return s, nil
 }
 
-// write ends a term only after all standbys have their changes. Otherwise the wrong one could win.
+// write patches the Pods. It ends a term only if all standbys have their changes. Otherwise the
+// wrong standby could win.
 func (c *Controller) write(ctx context.Context, s situation, onCleared func(term)) error {
 	var errs []error
 	prepared := true

@@ -21,11 +21,11 @@ func (p *planner) onCordonedNode(c candidate) bool { return !p.cordoned[c.Spec.N
 // budget then lets a drain evict the former holder. The Pod of a Job keeps the role, because it would
 // lose its work.
 func (p *planner) planCordons() {
-	elsewhere := those(p.candidates, func(c candidate) bool {
+	elsewhere := filter(p.candidates, func(c candidate) bool {
 		return !c.active && c.canTakeOver() && !p.onCordonedNode(c) && p.lower[c.UID] == ""
 	})
 	for _, c := range p.candidates {
-		if p.requestIsVoid(c) {
+		if p.hasObsoleteRequest(c) {
 			p.uncordoned = append(p.uncordoned, c.UID)
 		}
 		if p.onCordonedNode(c) && c.alive && len(elsewhere) > 0 && podview.OwningJob(c.Pod) == "" {
@@ -38,9 +38,10 @@ func (p *planner) planCordons() {
 	}
 }
 
-// requestIsVoid reports whether the Pod has a request to leave a cordoned node that no longer applies.
-// Without it, the Pod can be asked again: in the next cordon, or when the successor's machine is back.
-func (p *planner) requestIsVoid(c candidate) bool {
+// hasObsoleteRequest reports whether the Pod's request to leave a cordoned node no longer applies. The
+// controller removes such a request, so that it can ask again: in the next cordon, or when the
+// successor's machine is back.
+func (p *planner) hasObsoleteRequest(c candidate) bool {
 	successor, asked := strings.CutPrefix(c.Annotations[annotations.StepDown], prefixes[cordon])
 	return asked && (!p.onCordonedNode(c) || slices.ContainsFunc(p.candidates, func(s candidate) bool {
 		return string(s.UID) == successor && s.machine.Silent

@@ -11,20 +11,22 @@ import (
 )
 
 // This file sets the condition podlease.io/command-works. Its status opens the readiness gate, and
-// so lets Kubernetes continue a rollout. Its reason and its lastProbeTime are the memory of a trial.
+// so lets Kubernetes continue a rollout. Its reason and its lastProbeTime store the state of a
+// trial.
 
 // gateOld keeps a revision that has not passed its trial unready. Otherwise Kubernetes could keep it
 // instead of a good one. Only a StatefulSet needs its Pods Ready to replace them.
 func (p *planner) gateOld(c candidate) {
 	switch {
-	case c.known.Reason == "": // it replaces another Pod of its revision
+	case c.gate.Reason == "": // it replaces another Pod of its revision
 		p.setGate(c, true, oldRevision, time.Time{})
 	case !c.trusted():
-		open := strings.HasPrefix(c.workload, "StatefulSet/") || c.active && c.known.Status == corev1.ConditionTrue
-		p.setGate(c, open, c.known.Reason, time.Time{})
+		open := strings.HasPrefix(c.workload, "StatefulSet/") || c.active && c.gate.Status == corev1.ConditionTrue
+		p.setGate(c, open, c.gate.Reason, time.Time{})
 	}
 }
 
+// gateCurrent sets the condition of a Pod of the newest revision. state is that revision's state.
 func (p *planner) gateCurrent(u update, c candidate, state string) {
 	if isProof(state) && len(u.fallbacks) == 0 {
 		p.setGate(c, true, state, time.Time{})
@@ -34,7 +36,7 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 	since := p.passingSince(c)
 	remembered := since
 	if !c.active || c.app.running.IsZero() { // the kubelet may yet report how the command has ended
-		remembered = c.known.LastProbeTime.Time
+		remembered = c.gate.LastProbeTime.Time
 	}
 	switch failed := p.failureOf(u, c); {
 	case isProof(state):
@@ -53,7 +55,7 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 
 // resetGates ends an interrupted trial.
 func (p *planner) resetGates(u update) {
-	for _, c := range those(u.current, candidate.onTrial) {
+	for _, c := range filter(u.current, candidate.onTrial) {
 		p.setGate(c, false, commandNotTried, time.Time{})
 	}
 }
@@ -62,13 +64,18 @@ func (p *planner) resetGates(u update) {
 // Kubernetes then deletes one old Pod after minReadySeconds. The last old Pod must outlast the
 // trial, because it takes over after a failure.
 func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
-	open := c.active && c.known.Reason == commandStarted
+	open := c.active && c.gate.Reason == commandStarted
 	if passing.IsZero() { // an earlier release of podlease may have opened the gate
-		return open && c.known.LastProbeTime.IsZero() && c.app.ready
+		return open && c.gate.LastProbeTime.IsZero() && c.app.ready
 	}
 	early := u.trialLength() - u.minReady
-	return open || !c.machine.Silent && (len(u.old) == 0 || len(u.fallbacks) > 1 || early == 0 ||
-		p.lasted(passing, early))
+	switch {
+	case open:
+		return true
+	case c.machine.Silent:
+		return false
+	}
+	return len(u.old) == 0 || len(u.fallbacks) > 1 || early == 0 || p.lasted(passing, early)
 }
 
 func (p *planner) setGate(c candidate, open bool, reason string, passing time.Time) {

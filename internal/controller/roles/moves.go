@@ -21,7 +21,8 @@ const (
 	cordon
 )
 
-// planned reports whether the holder works. It then gets its whole grace period.
+// planned reports whether the cause is a planned end of the term. The holder then still works, and
+// gets its whole grace period.
 func (c cause) planned() bool { return c >= rollout }
 
 // prefixes begin the values of podlease.io/step-down.
@@ -71,7 +72,7 @@ func choose(moves []move) *move {
 	return nil
 }
 
-// deliveries has the time until which a new priority may be on its way to a standby of an election.
+// deliveries has, for each election, the time by which all standbys have read their new priorities.
 type deliveries map[election]time.Time
 
 // holdBack delays a planned move until the standbys know their new priorities. Otherwise the wrong

@@ -7,9 +7,10 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// planReliefs lets the standbys relieve a holder that Kubernetes has given up. No annotation reaches
-// that Pod, and its object may be gone. So each standby says whom it waits for, and carries the order
-// to that holder through the Redis nodes.
+// planReliefs lets the standbys relieve a holder that Kubernetes has given up. No annotation
+// reaches that Pod, and its object may be gone. So each standby names the holder that it waits for
+// in an annotation. The controller gives the order to the standby, which passes it to the holder
+// through the Redis nodes.
 func (p *planner) planReliefs() {
 	if slices.ContainsFunc(p.candidates, func(c candidate) bool { return c.active && p.mayStay(c) }) {
 		return

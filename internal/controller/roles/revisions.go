@@ -96,7 +96,8 @@ func (c *Controller) updateRevision(ctx context.Context, key types.NamespacedNam
 	return revision{set.Status.UpdateRevision, seconds(set.Spec.MinReadySeconds)}, nil
 }
 
-// latestGeneration relies on the DaemonSet's controller, which creates Pods only from the present
+// latestGeneration returns the revision of the DaemonSet's Pod with the highest template
+// generation. That is the newest revision, because a DaemonSet creates Pods only from its present
 // template.
 func (c *Controller) latestGeneration(
 	ctx context.Context, key types.NamespacedName, pods []*corev1.Pod,

@@ -19,7 +19,7 @@ type update struct {
 	fallbacks []candidate
 	// heldElsewhere is true if another workload, namespace or cluster holds the lock.
 	heldElsewhere bool
-	// interruptions counts those of the current Pods that are alive.
+	// interruptions counts the interrupted trials of the current Pods that are alive.
 	interruptions int
 }
 
@@ -32,7 +32,7 @@ func (p *planner) updateOf(workload string, newest revision) update {
 			u.heldElsewhere = u.heldElsewhere || c.active && c.alive
 		case c.revision == newest.name:
 			u.current = append(u.current, c)
-			u.heldElsewhere = u.heldElsewhere || vacant && c.alive && c.sidecarSays() == annotations.HeldElsewhere
+			u.heldElsewhere = u.heldElsewhere || vacant && c.alive && c.sidecarReason() == annotations.HeldElsewhere
 		case c.alive:
 			u.old = append(u.old, c)
 		}
@@ -40,14 +40,14 @@ func (p *planner) updateOf(workload string, newest revision) update {
 	for _, c := range slices.DeleteFunc(slices.Clone(u.current), candidate.gone) {
 		u.interruptions += len(c.trial.Interruptions)
 	}
-	u.fallbacks = those(u.old, func(c candidate) bool { return c.trusted() && c.contends() && !c.app.running.IsZero() })
+	u.fallbacks = filter(u.old, func(c candidate) bool { return c.trusted() && c.contends() && !c.app.running.IsZero() })
 	return u
 }
 
 // planUpdate moves the role to the new revision if the rollout waits for it. That is so if only the
 // active Pod is Ready, or if the new revision has not had its trial yet.
 func (p *planner) planUpdate(u update) {
-	state := p.judge(u)
+	state := p.revisionState(u)
 	for _, c := range u.old {
 		p.gateOld(c)
 	}
@@ -57,7 +57,9 @@ func (p *planner) planUpdate(u update) {
 		mustMove = mustMove || podview.ReadyWhenActive(c.Pod)
 	}
 	if c, lost := u.lostTrial(); lost && state == commandNotTried {
-		if mustMove = false; p.interrupt(u, c, termEnded) {
+		mustMove = false
+		recorded := p.interrupt(u, c, termEnded)
+		if recorded {
 			p.resetGates(u)
 		}
 	}
@@ -72,7 +74,7 @@ func (p *planner) planUpdate(u update) {
 			p.lowerAll(u.current, commandNotTried)
 			delete(p.lower, target.UID)
 		}
-		if mustMove && !u.exhausted() {
+		if mustMove && !u.outOfRepeats() {
 			p.handOver(u, *target)
 		}
 	}
@@ -92,7 +94,7 @@ func (p *planner) handOver(u update, target candidate) {
 	successors := append([]candidate{target}, slices.DeleteFunc(slices.Clone(u.current), candidate.gone)...)
 	m := move{cause: rollout, to: successors, repeat: u.interruptions,
 		why: fmt.Sprintf("Pod %s of the new revision %s can take over", target.Name, target.revision)}
-	if u.askedInVain(m) {
+	if u.oldPodWonAgain(m) {
 		p.interrupt(u, target, neverActive)
 		return
 	}
@@ -124,11 +126,11 @@ func (p *planner) handBack(u update) {
 // target returns the new Pod that must be active: the active one, or the first one that can take
 // over. It prefers a Pod whose node is not cordoned.
 func (p *planner) target(u update, state string) (first *candidate) {
-	able := those(u.current, candidate.canTakeOver)
+	able := filter(u.current, candidate.canTakeOver)
 	// A Pod with a failing container contends after each standby that can take over.
 	if len(able) == 0 && state == commandNotTried &&
 		!slices.ContainsFunc(u.old, func(c candidate) bool { return !c.active && c.canTakeOver() }) {
-		able = those(u.current, candidate.mayNeedApp)
+		able = filter(u.current, candidate.mayNeedApp)
 	}
 	for _, c := range u.current {
 		if c.active && c.alive && !c.app.running.IsZero() { // it may be unready while its command starts

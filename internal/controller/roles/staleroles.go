@@ -13,7 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// term is what a Pod with the active role says about its term.
+// term describes the term of a Pod with the active role, as the Pod's metadata shows it.
 type term struct {
 	pod     types.UID
 	version string // of the Pod
@@ -37,21 +37,21 @@ func (t term) restores(cleared term) bool {
 // follows reports whether t began after the other term. Fencing tokens of one source prove that.
 // Without them, the clocks of two machines decide. If these disagree so much that the controller
 // has cleared the holder's label, the holder restores it, which a dead sidecar cannot do.
-func (t term) follows(other, doubted term) bool {
+func (t term) follows(other, lastCleared term) bool {
 	switch {
 	case t.nodes.Conflicts(other.nodes): // both labels may be true
 		return false
 	case t.token != 0 && other.token != 0 && t.fencing == other.fencing:
 		return t.token > other.token
-	case t.since.IsZero() || other.since.IsZero() || other.restores(doubted):
+	case t.since.IsZero() || other.since.IsZero() || other.restores(lastCleared):
 		return false
 	}
-	return t.restores(doubted) || t.since.After(other.since)
+	return t.restores(lastCleared) || t.since.After(other.since)
 }
 
 // stale returns the Pods that have the active role but cannot be active: finished Pods, and Pods
 // whose term another term has followed.
-func stale(pods []*corev1.Pod, roleLabel string, doubted term) []*corev1.Pod {
+func stale(pods []*corev1.Pod, roleLabel string, lastCleared term) []*corev1.Pod {
 	var active, out []*corev1.Pod
 	var terms []term
 	for _, pod := range pods {
@@ -64,7 +64,7 @@ func stale(pods []*corev1.Pod, roleLabel string, doubted term) []*corev1.Pod {
 		}
 	}
 	for i, pod := range active {
-		if slices.ContainsFunc(terms, func(t term) bool { return t.follows(terms[i], doubted) }) {
+		if slices.ContainsFunc(terms, func(t term) bool { return t.follows(terms[i], lastCleared) }) {
 			out = append(out, pod)
 		}
 	}

@@ -48,7 +48,7 @@ func (p *planner) stopped(c candidate) bool {
 func (p *planner) standbyRuns() bool {
 	return slices.ContainsFunc(p.candidates, func(c candidate) bool {
 		reason := p.lower[c.UID]
-		return !c.active && c.canTakeOver() && c.Annotations[annotations.Lowered] != appNotRunning &&
-			(reason == "" || reason == oldRevision)
+		appRuns := c.Annotations[annotations.Lowered] != appNotRunning
+		return !c.active && c.canTakeOver() && appRuns && (reason == "" || reason == oldRevision)
 	})
 }

@@ -24,13 +24,13 @@ func (u update) trialLength() time.Duration { return max(worksAfter, u.minReady)
 
 func isProof(reason string) bool { return reason == commandWorks || reason == otherWorkload }
 
-// judge returns the state of the newest revision. It is empty if no Pod waits for a trial.
-func (p *planner) judge(u update) string {
-	gated := those(u.current, func(c candidate) bool { return waitsForCommand(c.Pod) })
+// revisionState returns the state of the newest revision. It is empty if no Pod waits for a trial.
+func (p *planner) revisionState(u update) string {
+	gated := filter(u.current, func(c candidate) bool { return waitsForCommand(c.Pod) })
 	proof := ""
 	for _, c := range gated {
-		if isProof(c.known.Reason) {
-			proof = c.known.Reason
+		if isProof(c.gate.Reason) {
+			proof = c.gate.Reason
 		}
 	}
 	if len(gated) == 0 || proof != "" && len(u.fallbacks) == 0 {
@@ -57,12 +57,14 @@ func (p *planner) proves(u update, c candidate) bool {
 	if c.machine.Silent { // its status stays as it was, whatever the command does
 		return false
 	}
-	if passed := c.known.LastProbeTime.Time; !passed.IsZero() && !isProof(c.known.Reason) && c.app.finished() &&
-		!c.excused() && !c.app.ended.FinishedAt.Time.Before(passed.Add(u.minReady)) {
+	passed := c.gate.LastProbeTime.Time
+	passedOnTrial := !passed.IsZero() && !isProof(c.gate.Reason)
+	exitedByItself := c.app.finished() && !c.excused()
+	if passedOnTrial && exitedByItself && !c.app.ended.FinishedAt.Time.Before(passed.Add(u.minReady)) {
 		return true
 	}
 	since := p.passingSince(c)
-	return !since.IsZero() && (c.known.Reason == oldRevision || p.lasted(since, u.trialLength()))
+	return !since.IsZero() && (c.gate.Reason == oldRevision || p.lasted(since, u.trialLength()))
 }
 
 // passingSince returns since when the whole Pod passes all its probes in this term, or zero. The
@@ -71,11 +73,11 @@ func (p *planner) proves(u update, c candidate) bool {
 // The kubelet's verdict may stem from the Pod's time as a standby. So it counts only after the
 // sidecar has seen each probe pass. An old sidecar does not always report that.
 func (p *planner) passingSince(c candidate) time.Time {
-	started, says := c.startedAt(), c.sidecarSays()
+	started, says := c.startedAt(), c.sidecarReason()
 	switch {
 	case started.IsZero(), says == annotations.AppNotReady:
-	case !c.known.LastProbeTime.Time.Before(started):
-		return c.known.LastProbeTime.Time
+	case !c.gate.LastProbeTime.Time.Before(started):
+		return c.gate.LastProbeTime.Time
 	case says == annotations.AppReady, says == annotations.ProbePassed,
 		c.app.verdictAfter > 0 && p.lasted(started, c.app.verdictAfter):
 		// The API server stores whole seconds.
@@ -101,32 +103,36 @@ func (f failure) explain(u update, c candidate) string {
 		"back. To try this revision again, run kubectl delete pod --namespace %s %s", f.text, c.Namespace, c.Name)
 }
 
-// failureOf finds a Pod's own failure, or the end of all repeats. The Pod's status or its condition
-// remembers a failure, because a standby passes its probes again.
+// failureOf returns how a Pod has failed its trial, or that its trial was interrupted too often. It
+// reads earlier failures from the Pod's status and its condition, because a standby passes its
+// probes again.
 func (p *planner) failureOf(u update, c candidate) failure {
-	known, ended := c.known.Reason, c.app.ended
+	reason, ended := c.gate.Reason, c.app.ended
 	switch {
 	case ended == nil, ended.ExitCode == exit.GaveUp, c.excused():
-	case isProof(known) && (c.app.finished() || p.now.Sub(ended.FinishedAt.Time) > worksAfter): // no news
+	case isProof(reason) && (c.app.finished() || p.now.Sub(ended.FinishedAt.Time) > worksAfter):
+		// A proven Pod does not fail by a clean exit, or by an exit long ago.
 	default:
 		return failure{commandFailed, fmt.Sprintf("The command ended with code %d", ended.ExitCode)}
 	}
-	wasUnready := c.sidecarSays() == annotations.WasUnready
-	if known == commandNotReady || !c.machine.Silent && (wasUnready || p.overdue(c)) {
+	wasUnready := c.sidecarReason() == annotations.WasUnready
+	if reason == commandNotReady || !c.machine.Silent && (wasUnready || p.overdue(c)) {
 		return failure{commandNotReady, fmt.Sprintf("The command did not become ready within %v (a startupProbe adds "+
 			"time), or did not stay ready", podplan.StartLimit(c.Pod))}
 	}
-	if u.exhausted() && !isProof(known) {
+	if u.outOfRepeats() && !isProof(reason) {
 		return failure{reason: trialInterrupted} // each interruption has had its event
 	}
 	return failure{}
 }
 
-// overdue reports whether the active Pod does not pass its probes although its start is over. A
-// shorter success does not end the start: the kubelet may report earlier failures late.
+// overdue reports whether the active Pod fails its probes although its time to start is over. That
+// time also ends when the Pod has passed them for worksAfter. A shorter success does not end it,
+// because the kubelet may report earlier failures late.
 func (p *planner) overdue(c candidate) bool {
-	term, passed := c.activeSince(), c.known.LastProbeTime.Time
-	if term.IsZero() || c.app.running.IsZero() || !c.startedAt().IsZero() && c.sidecarSays() != annotations.AppNotReady {
+	term, passed := c.activeSince(), c.gate.LastProbeTime.Time
+	passesProbes := !c.startedAt().IsZero() && c.sidecarReason() != annotations.AppNotReady
+	if term.IsZero() || c.app.running.IsZero() || passesProbes {
 		return false
 	}
 	worked := !passed.Before(term.Truncate(time.Second)) && p.now.Sub(passed) >= worksAfter
@@ -134,5 +140,5 @@ func (p *planner) overdue(c candidate) bool {
 }
 
 func (c candidate) onTrial() bool {
-	return c.known.Reason == commandOnTrial || c.known.Reason == commandStarted
+	return c.gate.Reason == commandOnTrial || c.gate.Reason == commandStarted
 }

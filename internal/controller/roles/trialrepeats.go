@@ -12,19 +12,20 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// This file keeps a release from failing by no fault of its own. If the role is with an old Pod again,
-// and no new Pod has failed, the trial was interrupted, and the controller repeats it.
+// This file repeats a trial that has ended by no fault of the new revision. A trial counts as
+// interrupted if an old Pod has the role again, and no new Pod has failed.
 
 const (
-	// mostRepeats bounds the outages that a Pod causes which cannot stay active.
+	// mostRepeats limits the repeats of a trial, because each one interrupts the work.
 	mostRepeats = 2
-	// causeKnownAfter is when a kubelet has reported the end of a command, or has missed a heartbeat.
+	// causeKnownAfter is how long a kubelet may need to report the end of a command, or to miss a
+	// heartbeat.
 	causeKnownAfter = 12 * time.Second
 	// restartSpread is how much earlier than the app's container a restarted machine may end the sidecar's.
 	restartSpread = 5 * time.Second
 )
 
-// interruption is a cause that is no verdict on the release.
+// interruption is a cause that ends a trial, but says nothing about the new revision.
 type interruption string
 
 const (
@@ -50,7 +51,7 @@ type trialRecord struct {
 	Excused string `json:"excused,omitempty"`
 }
 
-// readTrial takes an unreadable record as empty, so users can reset it.
+// readTrial returns the Pod's record. An unreadable record counts as empty, so users can reset it.
 func readTrial(pod *corev1.Pod) (r trialRecord) {
 	if text := pod.Annotations[annotations.Trial]; text == "" || json.Unmarshal([]byte(text), &r) != nil {
 		return trialRecord{}
@@ -75,8 +76,8 @@ func (p *planner) editTrial(c candidate, edit func(*trialRecord)) {
 	p.trials[c.UID] = record
 }
 
-// exhausted reports whether the revision gets no further trial.
-func (u update) exhausted() bool { return u.interruptions > mostRepeats }
+// outOfRepeats reports whether the revision gets no further trial.
+func (u update) outOfRepeats() bool { return u.interruptions > mostRepeats }
 
 func endTime(end *corev1.ContainerStateTerminated) string {
 	return end.FinishedAt.UTC().Format(time.RFC3339)
@@ -91,7 +92,7 @@ func (c candidate) excused() bool {
 	case c.trial.Excused == endTime(end):
 		return true
 	default:
-		return c.known.Reason != commandFailed &&
+		return c.gate.Reason != commandFailed &&
 			(c.machine.Silent || c.machine.LastSilence.Covers(end.FinishedAt.Time) || c.restartedWhole())
 	}
 }
@@ -103,7 +104,8 @@ func (c candidate) restartedWhole() bool {
 		!sidecar.FinishedAt.Add(restartSpread).Before(c.app.ended.FinishedAt.Time)
 }
 
-// rememberExcuse outlasts the controller's memory of the machine.
+// rememberExcuse records on the Pod that its machine has caused the last end of the app container.
+// The controller itself remembers a machine's silence only for a while.
 func (p *planner) rememberExcuse(c candidate) {
 	if c.alive && c.excused() && c.trial.Excused != endTime(c.app.ended) {
 		p.editTrial(c, func(r *trialRecord) { r.Excused = endTime(c.app.ended) })
@@ -128,8 +130,9 @@ func (u update) lostTrial() (candidate, bool) {
 	return u.current[n], true
 }
 
-// askedInVain reports whether an old Pod has the role in a later term than the one that a request ended.
-func (u update) askedInVain(m move) bool {
+// oldPodWonAgain reports whether the controller has asked an old Pod to step down, and an old Pod has
+// then begun another term.
+func (u update) oldPodWonAgain(m move) bool {
 	holder, ok := u.oldHolder()
 	return ok && slices.ContainsFunc(u.old, func(c candidate) bool {
 		m.from = c

@@ -29,7 +29,7 @@ type situation struct {
 	planned    bool
 }
 
-// write is all that one Pod needs.
+// write has all changes for one Pod.
 type write struct {
 	pod *corev1.Pod
 	change
@@ -104,8 +104,9 @@ func (s situation) addPlan(w *write) {
 	}
 }
 
-// addPauses lets a conflict apply at once. The pause of a lock reaches its holder last. The tool and
-// the webhook apply it too, but both can miss a Pod that Kubernetes creates at the same moment.
+// addPauses adds the annotations that pause or resume a Pod. A conflict pauses the Pod at once, but
+// the pause of a lock reaches the holder last. podlease pause and the webhook also apply the pause
+// of a lock, but both can miss a Pod that Kubernetes creates at the same moment.
 func (s situation) addPauses(w *write) {
 	pod := w.pod
 	reasons := pauses.ReasonsOf(pod.Annotations)
