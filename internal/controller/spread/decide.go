@@ -76,9 +76,9 @@ func (q quorumPods) targets(failed attempts) []string {
 	return free.UnsortedList()
 }
 
-// attempts are the evictions since the quorum's placement last improved. A Pod that lands beside
-// another one again has a reason that the controller does not see, such as a local volume. Each new
-// machine of an autoscaler would then cost another restart.
+// attempts describes the evictions since the quorum's placement last improved. If an evicted Pod
+// lands beside another one again, there is a reason that the controller does not see, such as a
+// local volume. Without this record, each new machine of an autoscaler would cause another restart.
 type attempts struct {
 	crowded  int              // how many Pods shared a machine at the last eviction
 	machines sets.Set[string] // among which the scheduler could choose

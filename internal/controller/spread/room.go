@@ -87,9 +87,9 @@ type place struct {
 	now, afterEviction room
 }
 
-// attracts reports whether a Pod without a machine would take the place. It would not if it fits
+// wouldBeTakenBy reports whether a Pod without a machine would take the place. It would not if it fits
 // there already and the scheduler has refused it: then it waits for something else, such as a volume.
-func (p place) attracts(waiting *corev1.Pod) bool {
+func (p place) wouldBeTakenBy(waiting *corev1.Pod) bool {
 	refused := podview.Condition(waiting, corev1.PodScheduled).Status == corev1.ConditionFalse
 	if refused && p.now.fits(waiting) {
 		return false

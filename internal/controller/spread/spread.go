@@ -125,7 +125,8 @@ func (s *Spreader) usableMachines(ctx context.Context, pod *corev1.Pod) (map[str
 				usable[m.name] = m
 			}
 		}
-		if next = page.Continue; next == "" {
+		next = page.Continue
+		if next == "" {
 			return usable, nil
 		}
 	}
@@ -143,7 +144,8 @@ func (s *Spreader) eachPodOn(ctx context.Context, node string, visit func(*corev
 		for i := range page.Items {
 			visit(&page.Items[i])
 		}
-		if next = page.Continue; next == "" {
+		next = page.Continue
+		if next == "" {
 			return nil
 		}
 	}
@@ -178,12 +180,13 @@ func (s *Spreader) mayReturn(ctx context.Context, m machine, pod *corev1.Pod) (b
 		return false, err
 	}
 	free := old.afterEviction.fits(pod)
-	err = s.eachPodOn(ctx, "", func(waiting *corev1.Pod) { free = free && !old.attracts(waiting) })
+	err = s.eachPodOn(ctx, "", func(waiting *corev1.Pod) { free = free && !old.wouldBeTakenBy(waiting) })
 	return free && err == nil, err
 }
 
-// toleratesRestart knows more than the Ready conditions, which outlast a dead machine by about 50 s.
-// While a quorum grows, sidecars may also have a list of only two nodes.
+// toleratesRestart reports whether all locks keep their quorum while one Redis Pod restarts. The
+// Ready conditions do not show that, because they outlast a dead machine by about 50 s. And while a
+// quorum grows, sidecars may have a list of only two nodes.
 func (s *Spreader) toleratesRestart(ctx context.Context, q quorumPods) (bool, error) {
 	if !s.AllAnswer() || slices.ContainsFunc(q.pods, func(pod *corev1.Pod) bool { return s.Machines.Of(pod).Silent }) {
 		return false, nil
@@ -203,7 +206,8 @@ func (s *Spreader) toleratesRestart(ctx context.Context, q quorumPods) (bool, er
 	return true, nil
 }
 
-// evict leaves the last word to the disruption budget, because a drain may begin at the same moment.
+// evict uses the eviction API, so that the disruption budget can refuse: a drain may begin at the
+// same moment.
 func (s *Spreader) evict(ctx context.Context, pod *corev1.Pod, target string) (evicted bool, err error) {
 	samePod := &metav1.Preconditions{UID: &pod.UID}
 	err = s.Live.SubResource("eviction").Create(ctx, pod,
