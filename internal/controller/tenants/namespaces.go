@@ -239,8 +239,8 @@ func (n *Namespaces) report(pods []injectedPod, missing *MissingError) {
 		"reason", missing.Error())
 }
 
-// reportRefusal tells the Pods if a quota or a policy has refused an object that they need. It passes
-// other results on.
+// reportRefusal records an event on the Pods if a quota or a policy has refused an object that they
+// need. It returns other results unchanged.
 func (n *Namespaces) reportRefusal(pods []injectedPod, wait time.Duration, err error) (time.Duration, error) {
 	refused := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 	if !refused || len(pods) == 0 || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {

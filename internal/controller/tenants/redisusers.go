@@ -251,7 +251,8 @@ func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users re
 	}
 	calls.Wait()
 	u.mu.Lock()
-	if u.answered = time.Now(); errors.Join(errs...) != nil {
+	u.answered = time.Now()
+	if errors.Join(errs...) != nil {
 		u.answered = time.Time{}
 	}
 	u.mu.Unlock()
@@ -296,7 +297,8 @@ func (u *RedisUsers) publish(ctx context.Context, keys quorumKeys, given map[str
 	}
 	var changed []string
 	for namespace, fits := range given {
-		if had, decided := before[namespace]; !same || !decided || had != fits {
+		had, decided := before[namespace]
+		if unchanged := same && decided && had == fits; !unchanged {
 			changed = append(changed, namespace)
 		}
 	}
