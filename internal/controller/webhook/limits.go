@@ -17,7 +17,7 @@ import (
 const (
 	requestTimeout  = 5 * time.Second
 	transferTimeout = time.Second
-	// smallReply is more than the reply to the small review of any real Pod has.
+	// smallReply is larger than the reply to any real Pod whose review is small.
 	smallReply = 128 << 10 // bytes
 
 	smallReview = 64 << 10 // bytes

@@ -21,7 +21,8 @@ const (
 // lookUp calls read with a deadline, unless too many look-ups run.
 func (w *Workloads) lookUp(ctx context.Context, read func(context.Context)) {
 	defer w.lookUps.Add(-1)
-	if w.lookUps.Add(1) > mostLookUps {
+	running := w.lookUps.Add(1)
+	if running > mostLookUps {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookUpBudget)

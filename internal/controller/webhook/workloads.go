@@ -69,7 +69,8 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	return admission.Denied(now.Refusal.Error()).WithWarnings(now.Warnings...)
 }
 
-// conflict only warns, because the workload may end its old Pods before it creates new ones.
+// conflict returns a warning if the workload's new Pods would conflict with stored ones. It is no
+// refusal, because the workload may end its old Pods before it creates new ones.
 func (w *Workloads) conflict(ctx context.Context, trial *corev1.Pod) []string {
 	if trial == nil {
 		return nil
@@ -99,7 +100,8 @@ func (w *Workloads) review(ctx context.Context, workload review.Workload) review
 
 // readWrite reads the workload of a request, and for an update also the stored one.
 func readWrite(req admission.Request) (write review.Write, err error) {
-	if write.Written, err = readWorkload(req, req.Object.Raw); err == nil && req.Operation == admissionv1.Update {
+	write.Written, err = readWorkload(req, req.Object.Raw)
+	if err == nil && req.Operation == admissionv1.Update {
 		write.Stored, err = readWorkload(req, req.OldObject.Raw)
 	}
 	return write, err
