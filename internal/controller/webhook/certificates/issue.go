@@ -117,7 +117,8 @@ func parseBundle(text []byte) []*x509.Certificate {
 	var out []*x509.Certificate
 	for {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			return out
 		}
 		c, err := x509.ParseCertificate(block.Bytes)

@@ -42,7 +42,8 @@ func (r *Renewer) trust(ctx context.Context, object client.Object, wanted []*x50
 	if !ok {
 		return fmt.Errorf("%T cannot be copied", object)
 	}
-	if !update(object, wanted, r.now(), r.Lifetimes.Overlap) {
+	changed := update(object, wanted, r.now(), r.Lifetimes.Overlap)
+	if !changed {
 		return nil
 	}
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
@@ -62,7 +63,7 @@ func update(object client.Object, wanted []*x509.Certificate, now time.Time, ove
 	for _, b := range bundles(object) {
 		have := parseBundle(*b)
 		want := wanted
-		incoming := missing(have, wanted)
+		incoming := lacksAny(have, wanted)
 		if incoming {
 			marked = false // each new authority starts the overlap again
 		}
@@ -71,14 +72,16 @@ func update(object client.Object, wanted []*x509.Certificate, now time.Time, ove
 		}
 		extra = extra || len(want) > len(wanted)
 		// Ignore the order. Otherwise two replicas would undo each other's changes.
-		if missing(have, want) || missing(want, have) {
+		if lacksAny(have, want) || lacksAny(want, have) {
 			*b, changed = encodeBundle(want), true
 		}
 	}
-	return mark(object, marked, extra, now) || changed
+	return markSuperseded(object, marked, extra, now) || changed
 }
 
-func mark(object client.Object, marked, extra bool, now time.Time) bool {
+// markSuperseded adds the annotation supersededAt while the configuration trusts an old authority, and
+// removes it afterwards. It reports whether it has changed the object.
+func markSuperseded(object client.Object, marked, extra bool, now time.Time) bool {
 	a := object.GetAnnotations()
 	if a == nil {
 		a = map[string]string{}
@@ -96,7 +99,7 @@ func mark(object client.Object, marked, extra bool, now time.Time) bool {
 	return true
 }
 
-func missing(from, wanted []*x509.Certificate) bool {
+func lacksAny(from, wanted []*x509.Certificate) bool {
 	return slices.ContainsFunc(wanted, func(c *x509.Certificate) bool { return !contains(from, c) })
 }
 
