@@ -34,7 +34,7 @@ func (p pod) restsAfterStepDown() bool {
 	return p.inState(election.StateSteppedDown, election.StateSteppingDown)
 }
 
-// finishes reports whether the Pod's app still finishes its work after a planned end of its term.
+// isFinishingWork reports whether the Pod's term has had a planned end, and its app still works.
 func (p pod) isFinishingWork() bool { return p.answer.FinishForMs > 0 }
 
 // gracePeriodIfNoAnswer returns the Pod's grace period if its sidecar has not answered, and otherwise 0.
@@ -75,7 +75,7 @@ func (p pod) newTermSince(before pod) bool {
 // pods are the Pods of one lock.
 type pods []pod
 
-// that returns the Pods for which keep is true.
+// filter returns the Pods for which keep is true.
 func (ps pods) filter(keep func(pod) bool) pods {
 	return slices.DeleteFunc(slices.Clone(ps), func(p pod) bool { return !keep(p) })
 }
@@ -85,7 +85,7 @@ func (ps pods) named(name string) pods {
 	return ps.filter(func(p pod) bool { return p.Name == name || p.ID() == name })
 }
 
-// single reports whether the lock has no standby, apart from Pods that are being deleted.
+// hasNoStandby reports whether the lock has no standby, apart from Pods that are being deleted.
 func (ps pods) hasNoStandby() bool {
 	return !slices.ContainsFunc(ps, func(p pod) bool { return p.standby() && p.DeletionTimestamp == nil })
 }
@@ -148,7 +148,7 @@ func (ps pods) outcomeAfter(former pods) (result outcome, holder string) {
 	return result, ""
 }
 
-// identify reports whether one of the Pods has the given identity.
+// includeIdentity reports whether one of the Pods has the given identity.
 func (ps pods) includeIdentity(identity string) bool {
 	return slices.ContainsFunc(ps, func(p pod) bool { return p.HasIdentity(identity, p.answer) })
 }
