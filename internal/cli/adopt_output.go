@@ -22,6 +22,7 @@ const textWidth = 100
 // adoption is the output of podlease adopt.
 type adoption struct{ adopt.Plan }
 
+// writeTable prints the plan as text for people. It has that name for [tabler].
 func (a adoption) writeTable(w io.Writer) error {
 	a.writeMode(w)
 	if a.Gain != "" {
@@ -29,7 +30,8 @@ func (a adoption) writeTable(w io.Writer) error {
 	}
 	a.writeParts(w)
 	writeList(w, "Warnings:", a.Warnings)
-	if inNoStep := len(a.Blockers) > 0 || a.Kind == "Job" && a.Helm == nil; inNoStep && len(a.Annotations) > 0 {
+	stepsLackAnnotations := len(a.Blockers) > 0 || a.Kind == "Job" && a.Helm == nil
+	if stepsLackAnnotations && len(a.Annotations) > 0 {
 		fmt.Fprintln(w, "\nThe annotations of the Pod template:")
 		if err := writeYAML(w, "  ", a.Annotations); err != nil {
 			return err
@@ -103,22 +105,24 @@ func writeValues(w io.Writer, indent string, values adopt.Tree) error {
 	return nil
 }
 
+// writeParts lists what each standby would have too and may do harm, such as a volume. It also says
+// whether --accept would let the steps add a standby.
 func (a adoption) writeParts(w io.Writer) {
 	var items, acceptable []string
-	open, hopeless := false, false
+	unaccepted, blocksStandby := false, false
 	for _, part := range a.Parts {
 		item := part.Name
 		if part.Accepted {
 			item += " (accepted)"
 		}
 		items, acceptable = append(items, item+": "+part.Effect), append(acceptable, part.Name)
-		open, hopeless = open || !part.Accepted, hopeless || !part.Acceptable
+		unaccepted, blocksStandby = unaccepted || !part.Accepted, blocksStandby || !part.Acceptable
 	}
 	writeList(w, "Each standby would have these parts too:", items)
 	switch {
-	case hopeless:
+	case blocksStandby:
 		fmt.Fprintln(w, "  A standby may not start, so the steps add no replica.")
-	case open:
+	case unaccepted:
 		fmt.Fprintf(w, "  The steps add no replica. If all of this does no harm, run adopt again with:\n    --accept=%s\n",
 			plaintext.Escape(strings.Join(acceptable, ",")))
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// linksToName returns the forwarded links with a number as their targetPort, at which a standby may not
-// answer.
+// linksToName returns the links whose targetPort must change from a number to a name. A link leads
+// from a Service's port to a Pod's port. A shared link needs no name, because a standby's forwarder
+// also listens at the app's number.
 func (p *planner) linksToName() []link {
 	return numbered(slices.DeleteFunc(p.forwarded(), link.shared))
 }
@@ -61,6 +62,7 @@ func (p *planner) suggestNames() {
 		if p.Helm == nil {
 			step.Commands = append(p.namePorts(links), p.awaitRollout())
 		}
+		// A chart gets no commands, but p.future still needs the new targetPorts.
 		if commands := p.retarget(links); p.Helm == nil {
 			step.Commands = append(step.Commands, commands...)
 		}
@@ -76,6 +78,7 @@ func (p *planner) suggestNames() {
 }
 
 // namePorts returns the command that names each port of the links, if one has no name yet.
+// It also names the ports in p.future.
 func (p *planner) namePorts(links []link) []string {
 	var changes []change
 	var names []string
@@ -107,7 +110,8 @@ func (p *planner) namePorts(links []link) []string {
 	return []string{p.edit(p.workload(), changes)}
 }
 
-// retarget returns the commands that set each link's targetPort to its name.
+// retarget returns the commands that set each link's targetPort to its name. It also makes that
+// change in p.future, which the webhook's checks read.
 func (p *planner) retarget(links []link) (commands []string) {
 	for _, l := range links {
 		port := fmt.Sprint("/spec/ports/", l.index)

@@ -25,6 +25,7 @@ type Pod struct {
 	// Node is the Kubernetes node; empty while there is none.
 	Node string
 
+	// quorum identifies the set of Redis nodes that vote together. Only RedisPod sets it.
 	quorum string
 }
 
@@ -58,7 +59,8 @@ func (s Shared) Advice() string {
 		"run kubectl delete pod --namespace %s %s", s.Namespace, s.Name)
 }
 
-// Find returns the Pods that share a node with an earlier one of their quorum, by name.
+// Find returns the Pods that share a node with an earlier one of their quorum, sorted by quorum and
+// name. All Pods that do not come from RedisPod count as one quorum.
 func Find(pods []Pod) []Shared {
 	pods = slices.SortedFunc(slices.Values(pods), func(a, b Pod) int {
 		return cmp.Or(strings.Compare(a.quorum, b.quorum), strings.Compare(a.Name, b.Name))

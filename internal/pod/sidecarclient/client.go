@@ -39,11 +39,12 @@ type Client struct {
 	// URL has no slash at its end, as in http://127.0.0.1:8484.
 	URL  string
 	HTTP Doer
-	// Command is the value of CommandHeader. Only podlease exec sets it.
+	// Command is the unique ID of the podlease exec that sends the requests (CommandHeader).
+	// Other callers leave it empty.
 	Command string
-	// Start is the value of StartHeader, unless it is 0.
+	// Start says which start of the command a request is about, from 1 (StartHeader). 0 sends none.
 	Start uint64
-	// Hook sets HookHeader.
+	// Hook says that the sidecar's own container sends the requests, as in preStop (HookHeader).
 	Hook bool
 }
 
@@ -73,9 +74,10 @@ type Leadership struct {
 	Document
 	// StopBudget and GracePeriod are 0 if the reply lacks their headers.
 	StopBudget, GracePeriod time.Duration
-	// Forwards, Permits and Deleted are the values of their headers.
+	// Forwards says that the sidecar has a forwarder, Permits that it supports [Client.Permit], and
+	// Deleted that the Pod's deletion is certain.
 	Forwards, Permits, Deleted bool
-	// Control is the value of ControlHeader, or empty.
+	// Control is the address of the control endpoints, or empty.
 	Control string
 }
 
