@@ -66,7 +66,6 @@ func (p *planner) planSteps() {
 	}
 }
 
-// addOptionalSteps adds the optional steps.
 func (p *planner) addOptionalSteps() {
 	if p.Helm != nil {
 		p.adviseOnChart()

@@ -59,6 +59,19 @@ func (a *app) cacheOf(object client.Object, namespace, name string, transform to
 	return c, a.manager.Add(inAllReplicas{c})
 }
 
+// optionalCache returns a cache that nothing waits for, so the controller also works without the
+// right to fill it. In the main cache, one kind that cannot be listed would stop all controllers.
+func (a *app) optionalCache() (cache.Cache, error) {
+	c, err := cache.New(a.rest, cache.Options{
+		Scheme: a.scheme, Mapper: a.manager.GetRESTMapper(), HTTPClient: a.manager.GetHTTPClient(),
+		DefaultTransform: cache.TransformStripManagedFields(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("create a cache: %w", err)
+	}
+	return c, a.manager.Add(inAllReplicas{c})
+}
+
 // inAllReplicas runs a cache in all replicas, because every replica serves the webhooks.
 type inAllReplicas struct{ cache.Cache }
 

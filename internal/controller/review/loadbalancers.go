@@ -40,8 +40,8 @@ func IgnoresReadiness(s *corev1.Service, readiness string) bool {
 // ignoredReadiness finds a load balancer that also sends clients to unready standbys. That is no
 // problem with the forwarder, with which each standby can take clients.
 func (w Workload) ignoredReadiness(s *corev1.Service, c Cluster) []podplan.Finding {
-	reachesOnlyActive := w.Forwards() || s.Spec.Selector[c.roleLabel()] != ""
-	if !w.gated() || reachesOnlyActive || !IgnoresReadiness(s, w.Pod.Annotations[annotations.Readiness]) {
+	harmless := w.Forwards() || s.Spec.Selector[c.roleLabel()] != ""
+	if !w.gated() || harmless || !IgnoresReadiness(s, w.Pod.Annotations[annotations.Readiness]) {
 		return nil
 	}
 	return podplan.Found(podplan.ReadinessIgnored,

@@ -18,7 +18,7 @@ type appState struct {
 	// ended is the last end of the container, or nil if it has never ended.
 	ended *corev1.ContainerStateTerminated
 	ready bool
-	// mustKeepRunning means that the container has a startup or readiness probe, and so must keep running.
+	// mustKeepRunning is true if the container has a startup or readiness probe.
 	mustKeepRunning bool
 	// verdictAfter is how long the kubelet needs to report a command that never passes its
 	// readiness probe. It is zero without that probe.

@@ -112,7 +112,7 @@ func (p *Pods) answer(ctx context.Context, req admission.Request) (admission.Res
 	return response.WithWarnings(result.Warnings...), ResultInjected
 }
 
-// inject reads the credentials and the Job that the injection needs, and injects the sidecar.
+// inject reads the objects that the injection needs, and injects the sidecar.
 func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Pod) (injection.Result, error) {
 	settings, err := p.settingsFor(ctx, req.Namespace, pod)
 	if err != nil {
@@ -122,7 +122,9 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 	if err != nil {
 		return injection.Result{}, err
 	}
-	request.LimitRanges = p.limitRanges(ctx, req.Namespace)
+	if wantsSidecar(pod) {
+		request.LimitRanges = p.limitRanges(ctx, req.Namespace)
+	}
 	result := injection.Inject(pod, p.withReplicaSet(ctx, request, pod), settings)
 	if result.Pod == nil {
 		return result, nil
@@ -142,11 +144,15 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 	return result, err
 }
 
+func wantsSidecar(pod *corev1.Pod) bool {
+	wanted, errs := podsettings.Wanted(podsettings.Metadata{Annotations: pod.Annotations, Labels: pod.Labels})
+	return wanted && len(errs) == 0
+}
+
 // settingsFor returns the settings with the Secret's keys of the Pod's quorum. It ignores a quorum
 // that does not exist, because the injection refuses it.
 func (p *Pods) settingsFor(ctx context.Context, namespace string, pod *corev1.Pod) (injection.Settings, error) {
-	meta := podsettings.Metadata{Annotations: pod.Annotations, Labels: pod.Labels}
-	if wanted, errs := podsettings.Wanted(meta); !wanted || len(errs) > 0 {
+	if !wantsSidecar(pod) {
 		return p.Settings, nil
 	}
 	settings, err := withAccess(ctx, p.Quorums, p.Settings, namespace, pod.Annotations)
@@ -198,8 +204,7 @@ func (p *Pods) withJob(ctx context.Context, req podplan.Request, pod *corev1.Pod
 }
 
 // limitRanges returns nothing if it cannot read them. If one of them needs a limit, the API server
-// then refuses the Pod, and its owner tries again. The cache begins with the first call, so a
-// controller without the right to watch LimitRanges still starts.
+// then refuses the Pod, and its owner tries again.
 func (p *Pods) limitRanges(ctx context.Context, namespace string) (found []*corev1.LimitRange) {
 	ctx, cancel := context.WithTimeout(ctx, optionalReadBudget)
 	defer cancel()
