@@ -29,9 +29,8 @@ func TestSizesThatTheNamespaceRefusesAreNamed(t *testing.T) {
 			want: "at least 100Mi: set podlease.io/memory"},
 		"the whole Pod": {app: app, limit: "{type: Pod, max: {cpu: 500m}}",
 			want: "with podlease's containers it has the cpu request 550m"},
-		"a Pod without a CPU limit": {limit: "{type: Pod, max: {cpu: 1}}",
-			want: "the cpu request 350m and no limit, but a Pod must have at most 1: set podlease.io/"},
-		"the app alone is too large": {app: app, limit: "{type: Pod, max: {cpu: 100m}}"},
+		"only podlease's containers have a CPU limit": {limit: "{type: Pod, max: {cpu: 1}}"},
+		"the app alone is too large":                  {app: app, limit: "{type: Pod, max: {cpu: 100m}}"},
 		"a quota for all replicas": {app: app, quota: "spec: {hard: {limits.cpu: 1}}",
 			want: "allows 1 of limits.cpu, which is too little for 2 Pods: " +
 				"podlease's containers raise each Pod from 200m to 550m"},
