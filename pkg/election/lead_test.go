@@ -148,6 +148,10 @@ func TestLeadReportsALossAfterAPlannedEnd(t *testing.T) {
 				w.wantLoss(election.LeaseContext(ctx), ttl-stopBudget)
 				return nil
 			})
+			// After a step-down, the next term can begin before the candidate sees the end of ctx.
+			if next := slices.Index(events[1:], election.LeaderElected); next >= 0 {
+				events = events[:1+next]
+			}
 			if err != nil || !slices.Contains(events, election.LeaderLost) || slices.Contains(events, election.LeaderReleased) {
 				w.t.Errorf("%s: error %v and events %v, want a loss and no release", name, err, events)
 			}
