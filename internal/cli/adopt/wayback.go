@@ -35,7 +35,7 @@ func (p *planner) planWayBack() {
 			stops = append([]string{p.patch(p.workload(), whenScaled("Retain"))}, stops...)
 			starts = append(starts, p.patch(p.workload(), whenScaled("Delete")))
 		}
-		back("End all Pods. Without podlease, each Pod works, so none may start beside one of these.", stops...)
+		back("End all Pods first. A new Pod without podlease would work beside the active one.", stops...)
 		back(restore, p.undo()...)
 		back("Start again.", starts...)
 	}

@@ -83,7 +83,7 @@ func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 func writeHelp(w io.Writer, flags *settings.Flags) {
 	fmt.Fprintf(w, `Usage: %[1]s --lock NAME --redis NODES [flags]
-       %[1]s drain|step-down|pause|resume|stopped|await [flags]
+       %[1]s retire|drain|step-down|pause|resume|stopped|await [flags]
 
 Competes for the lease of one lock, and reports over HTTP whether it is active. The second
 form sends a request to the running sidecar; add --help for its flags.
