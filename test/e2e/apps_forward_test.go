@@ -31,6 +31,7 @@ var forwardStories = []story{
 	{"forward-kept", "moves a client that keeps its connection", movesKeptConnection},
 	{"forward-standby", "loses no connection when a standby or its copy is deleted", losesNothingWithStandby},
 	{"forward-sick", "probes the app of each Pod, and not the forwarder", probesOwnApp},
+	{"forward-other-container", "runs with a second container that listens at the app's port", leavesPortToContainer},
 	{"example-mosquitto", "keeps the clients of mosquitto on one broker", mosquittoExample},
 	{"example-nginx", "serves from one nginx, and from another one after a deletion", nginxExample},
 }
@@ -229,6 +230,22 @@ func probesOwnApp(a *app) {
 		a.server(holder, standby)
 	})
 	a.Expect(got.servers).To(HaveLen(2))
+}
+
+// leavesPortToContainer has a manifest that lists the port on the app, although the app never listens.
+func leavesPortToContainer(a *app) {
+	a.apply("testdata/other-container.yaml")
+	a.kubectl("rollout", "status", "deployment", "--timeout=4m")
+	restarts := func() string {
+		return a.kubectl("get", "pods", `--output=jsonpath={.items[*].status.containerStatuses[*].restartCount}`)
+	}
+	before := restarts()
+	a.note("restarts of the containers: %s", before)
+	a.visit("/")
+	first := a.server()
+	a.run(podleaseTool, "step-down", "site")
+	a.server(first)
+	a.Expect(restarts()).To(Equal(before))
 }
 
 // onHost runs a command even after the story's time has passed, so that it can undo a fault.

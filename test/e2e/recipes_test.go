@@ -38,7 +38,7 @@ var recipeStories = []story{
 	{"recipe-consumer", "a queue consumer finishes each job, and never runs twice", consumerRecipe},
 	{"recipe-server", "a server loses no connection in hand-overs", serverRecipe},
 	{"recipe-statefulset", "a StatefulSet hands over, and never runs twice", statefulSetRecipe},
-	{"recipe-slow-start", "a server with a startup probe passes its trial", slowStartRecipe},
+	{"recipe-slow-start", "a server that needs a minute to start passes its trial", slowStartRecipe},
 	{"recipe-singleton", "a readiness-gated singleton gets all clients of a headless Service", singletonRecipe},
 	{"recipe-operator", "an operator's chart runs one process, and its webhook always answers", operatorRecipe},
 	{"recipe-cron", "a CronJob does the work once if a run starts twice", cronRecipe},
@@ -114,10 +114,11 @@ func slowStartRecipe(a *app) {
 	a.applyRecipe("A server")
 	a.rolledOut()
 	a.visit("/")
-	old := a.podNames()
-	a.shell(a.recipe("An app that starts slowly", "sh"))
-	a.rolledOut()
-	a.server(old...)
+	a.replacePods(func() { a.shell(a.recipe("An app that starts slowly", "sh")) })
+	// Without the startup probe, this version would fail its trial after about 45 s.
+	a.replacePods(func() {
+		a.kubectl("patch", "deployment/orders", "--patch", "spec: {"+container("args: [start, 60s]")+"}")
+	})
 }
 
 func webAppRecipe(a *app) {
