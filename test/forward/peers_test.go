@@ -16,13 +16,13 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// vanish makes a socket drop all that arrives, as if its machine had failed.
+// vanish makes a socket drop all that arrives, as if its machine had failed. It demands a time to live of 255, and
+// packets start with less. A socket filter would need root on newer kernels.
 func vanish(conn *net.TCPConn) {
 	raw, err := conn.SyscallConn()
 	Expect(err).NotTo(HaveOccurred())
 	Expect(raw.Control(func(fd uintptr) {
-		dropAll := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-		Expect(unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &dropAll)).To(Succeed())
+		Expect(unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255)).To(Succeed())
 	})).To(Succeed())
 }
 
