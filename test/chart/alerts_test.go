@@ -25,10 +25,11 @@ func alerts(t *testing.T, values ...string) []map[string]any {
 	return found
 }
 
-// putRules writes alerts to a file, as Prometheus reads them.
-func putRules(t *testing.T, path string, rules []map[string]any) {
+// putRules writes alerts to a file, as Prometheus reads them. It evaluates them at the interval.
+func putRules(t *testing.T, path, interval string, rules []map[string]any) {
 	t.Helper()
-	text, err := yaml.Marshal(map[string]any{"groups": []any{map[string]any{"name": "podlease", "rules": rules}}})
+	group := map[string]any{"name": "podlease", "interval": interval, "rules": rules}
+	text, err := yaml.Marshal(map[string]any{"groups": []any{group}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,7 @@ func TestAlertsFireAtFaultsOnly(t *testing.T) {
 				t.Fatal(err)
 			}
 			dir := t.TempDir()
-			putRules(t, filepath.Join(dir, "rules.yaml"), alerts(t, values...))
+			putRules(t, filepath.Join(dir, "rules.yaml"), "30s", alerts(t, values...))
 			put(t, filepath.Join(dir, file), string(cases))
 			if out, err := run(t, "promtool", "test", "rules", filepath.Join(dir, file)); err != nil {
 				t.Errorf("%v\n%s", err, out)

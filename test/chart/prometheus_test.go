@@ -59,13 +59,9 @@ func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
 	}
 	server := startPrometheus(t, targets)
 
-	for title, query := range dashboardQueries(t) {
-		server.eventually(t, func() error {
-			if !server.hasData(t, query) {
-				return fmt.Errorf("panel %s: no data for %s", title, query)
-			}
-			return nil
-		})
+	queries := dashboardQueries(t)
+	for _, query := range queries {
+		server.eventuallyHasData(t, query)
 	}
 	server.eventuallyFires(t, "PodleaseTwoActive shop/twice")
 	nodes[0].Kill()
@@ -75,6 +71,7 @@ func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
 		"PodleaseNodeDown "+nodes[0].Addr(), "PodleaseNodeDown "+nodes[1].Addr(),
 		"PodleaseQuorumLost a", "PodleaseQuorumLost b", "PodleaseQuorumLost c", "PodleaseQuorumLost d",
 	)
+	server.eventuallyHasData(t, queries["Time without an active Pod A"]+" > 0")
 }
 
 // target is a program that Prometheus scrapes.
@@ -121,7 +118,7 @@ func startPrometheus(t *testing.T, targets []target) *promServer {
 	for _, r := range rules {
 		delete(r, "for")
 	}
-	putRules(t, filepath.Join(dir, "rules.yaml"), rules)
+	putRules(t, filepath.Join(dir, "rules.yaml"), "1s", rules)
 	var static []any
 	for _, s := range targets { // with the labels that a PodMonitor adds
 		static = append(static, map[string]any{
@@ -129,7 +126,8 @@ func startPrometheus(t *testing.T, targets []target) *promServer {
 		})
 	}
 	config, err := yaml.Marshal(map[string]any{
-		"global":         map[string]any{"scrape_interval": "1s", "evaluation_interval": "1s"},
+		// A subquery without a step takes evaluation_interval. The dashboard must not depend on that setting.
+		"global":         map[string]any{"scrape_interval": "1s", "evaluation_interval": "24h"},
 		"rule_files":     []string{"rules.yaml"},
 		"scrape_configs": []any{map[string]any{"job_name": "podlease", "static_configs": static}},
 	})
@@ -191,19 +189,21 @@ func (s *promServer) eventually(t *testing.T, check func() error) {
 	}
 }
 
-// hasData reports whether a query returns at least one number.
-func (s *promServer) hasData(t *testing.T, query string) bool {
+// eventuallyHasData waits until a query returns at least one number.
+func (s *promServer) eventuallyHasData(t *testing.T, query string) {
 	t.Helper()
-	var data struct {
-		Result []struct{ Value [2]any }
-	}
-	s.get(t, "query?query="+url.QueryEscape(query), &data)
-	for _, r := range data.Result {
-		if text := fmt.Sprint(r.Value[1]); text != "NaN" {
-			return true
+	s.eventually(t, func() error {
+		var data struct {
+			Result []struct{ Value [2]any }
 		}
-	}
-	return false
+		s.get(t, "query?query="+url.QueryEscape(query), &data)
+		for _, r := range data.Result {
+			if fmt.Sprint(r.Value[1]) != "NaN" {
+				return nil
+			}
+		}
+		return fmt.Errorf("no data for %s", query)
+	})
 }
 
 // eventuallyFires waits until exactly these alerts fire. Each is a name, and the lock, node or Pod.
@@ -244,7 +244,8 @@ func dashboardQueries(t *testing.T) map[string]string {
 	if err := json.Unmarshal(text, &dashboard); err != nil {
 		t.Fatal(err)
 	}
-	variables := strings.NewReplacer("$lock", ".*", "$__rate_interval", "10s", "$__range_s", "10", "$__range", "10s")
+	variables := strings.NewReplacer("$lock", ".*", "$__interval", "1s", "$__rate_interval", "10s",
+		"$__range_s", "60", "$__range", "60s")
 	queries := map[string]string{}
 	for _, p := range dashboard.Panels {
 		for _, q := range p.Targets {
