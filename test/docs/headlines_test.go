@@ -156,13 +156,14 @@ func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
 	for _, o := range deaths(t) {
 		median[o.name] = o.median()
 	}
+	const shortToleration = "one replica with `tolerationSeconds: 10`"
 	readme := read(t, root+"/README.md")
 	for name, before := range map[string]string{
-		"one replica with `Recreate`":              "| one replica with `Recreate` | a toleration of 300 s | ",
-		"one replica with `tolerationSeconds: 10`": "| the same with `tolerationSeconds: 10` | a toleration of 10 s | ",
-		"client-go's elector":                      "| two replicas with client-go's elector in your code | a lease of 15 s | ",
-		"podlease, `worker`":                       "| two replicas with `mode: worker` | a lease of 10 s | ",
-		"podlease, `worker`, TTL 2 s":              "| the same with `podlease.io/ttl: 2s` | a lease of 2 s | ",
+		"one replica with `Recreate`": "| one replica with `Recreate` | a toleration of 300 s | ",
+		shortToleration:               "| the same with `tolerationSeconds: 10` | a toleration of 10 s | ",
+		"client-go's elector":         "| two replicas with client-go's elector in your code | a lease of 15 s | ",
+		"podlease, `worker`":          "| two replicas with `mode: worker` | a lease of 10 s | ",
+		"podlease, `worker`, TTL 2 s": "| the same with `podlease.io/ttl: 2s` | a lease of 2 s | ",
 	} {
 		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s`)
 		value, measured := median[name]
