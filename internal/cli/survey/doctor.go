@@ -30,10 +30,11 @@ const (
 // bad.
 const NotChecked Verdict = "not checked"
 
-// worse returns the worse of two verdicts.
+// worse returns the worse of two verdicts. NotChecked and the empty verdict of a new Diagnosis count
+// as Fit.
 func worse(a, b Verdict) Verdict {
 	order := []Verdict{Fit, Warning, Unfit}
-	return order[max(slices.Index(order, a), slices.Index(order, b))]
+	return order[max(0, slices.Index(order, a), slices.Index(order, b))]
 }
 
 // QuarantineCheck is the name that programs see for the check of a node's quarantine.

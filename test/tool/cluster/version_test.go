@@ -27,4 +27,16 @@ var _ = Describe("The versions in a cluster", func() {
 		Expect(r.stdout).To(HavePrefix("podlease "))
 		Expect(r.stderr).To(HavePrefix("warning: not all versions in the cluster are known"))
 	}, SpecTimeout(timeout))
+
+	It("are those of the own namespace for a user who may list only its Pods", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "own-versions")
+		pod{ns, "web", "web-a", "active", answersAs("active", ""), nil}.create(ctx)
+		token := reader(ctx, ns)
+		Eventually(func(g Gomega) { // the API server needs a moment to learn of the right
+			r := podleaseAs(ctx, token, ns, "version")
+			Expect(r.code).To(BeZero(), r.stderr)
+			g.Expect(r.stdout).To(HaveSuffix("\ncluster: sidecar 1.0.0 (1)\n"))
+			g.Expect(r.stderr).To(And(HavePrefix("warning: "), ContainSubstring("forbidden")))
+		}).WithContext(ctx).Should(Succeed())
+	}, SpecTimeout(timeout))
 })
