@@ -38,7 +38,7 @@ func (e *examination) endpoints(ctx context.Context) (success string, err error)
 	if found == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("%d Services of Pods with a sidecar have a ready endpoint", found), err
+	return fmt.Sprintf("each Service of Pods with a sidecar has a ready endpoint (Services: %d)", found), err
 }
 
 // backends has the Pods and workloads that a Service would select if its selector had no role.

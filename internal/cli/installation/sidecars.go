@@ -25,10 +25,10 @@ import (
 const startTime = time.Minute
 
 func (e *examination) sidecars(context.Context) (success string, err error) {
-	var stopped, silent, stranded []string // Pods
-	var stopReason, failure string         // an example for the first two lists
-	ports := map[string]bool{}             // of the sidecars that do not answer
-	answered, starting := 0, 0
+	var starting, stopped, silent, stranded []string // Pods
+	var stopReason, failure string                   // an example for the first two lists
+	ports := map[string]bool{}                       // of the sidecars that do not answer
+	answered := 0
 	for i, c := range e.candidates {
 		err := e.answers[i].Err
 		switch reason := c.NotRunning(); {
@@ -42,7 +42,7 @@ func (e *examination) sidecars(context.Context) (success string, err error) {
 		case time.Since(c.CreationTimestamp.Time) > startTime:
 			stopped, stopReason = append(stopped, c.ID()), reason
 		default:
-			starting++
+			starting = append(starting, c.ID())
 		}
 	}
 	if len(stopped) > 0 {
@@ -62,8 +62,8 @@ func (e *examination) sidecars(context.Context) (success string, err error) {
 	if forbidden := cluster.Forbidden(e.candidates, e.answers); len(forbidden) > 0 {
 		return "", fmt.Errorf("you may not get pods/proxy in %s, so podlease cannot ask the sidecars there", some(forbidden))
 	}
-	if starting > 0 && answered == 0 {
-		return "", fmt.Errorf("no sidecar answers yet, because %d Pods are starting: run doctor again", starting)
+	if len(starting) > 0 {
+		return "", fmt.Errorf("the sidecar is still starting in %s: run doctor again", some(starting))
 	}
 	return fmt.Sprintf("%d of %d sidecars answer", answered, len(e.candidates)), nil
 }
@@ -183,7 +183,7 @@ func (e *examination) roles(context.Context) (success string, err error) {
 	if len(locks) == 0 || slices.ContainsFunc(locks, unsure) {
 		return "", nil // doctor reports success only if it knows each holder
 	}
-	return fmt.Sprintf("each of %d locks has one active Pod", len(locks)), nil
+	return fmt.Sprintf("each lock has one active Pod (locks: %d)", len(locks)), nil
 }
 
 func (e *examination) holder(l cluster.Lock) {

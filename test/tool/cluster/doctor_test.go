@@ -265,7 +265,8 @@ var _ = Describe("podlease doctor", func() {
 	}, SpecTimeout(timeout))
 
 	It("does not call an installation fit while its sidecars start", func(ctx SpecContext) {
-		pod{newNamespace(ctx, "starting"), "web", "web-a", "", nil, func(p *corev1.Pod) {
+		ns := newNamespace(ctx, "starting")
+		pod{ns, "web", "web-a", "", nil, func(p *corev1.Pod) {
 			p.Status.InitContainerStatuses = []corev1.ContainerStatus{{
 				Name: "podlease", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "PodInitializing"}},
 			}}
@@ -273,6 +274,12 @@ var _ = Describe("podlease doctor", func() {
 		d := diagnose(podlease(ctx, "doctor", "-o=json"))
 		Expect(d.of("sidecars").Verdict).To(Equal("not checked"))
 		Expect(d.of("roles")).To(BeZero())
+
+		By("a second Pod, whose sidecar answers")
+		pod{ns, "web", "web-b", "active", answersAs("active", ""), nil}.create(ctx)
+		d = diagnose(podlease(ctx, "doctor", "-o=json"))
+		Expect(d.of("sidecars").Verdict).To(Equal("not checked"))
+		Expect(d.of("sidecars").Found).To(ContainSubstring("still starting in " + ns + "/web-a:"))
 	}, SpecTimeout(timeout))
 
 	It("reports checks without rights as not checked", func(ctx SpecContext) {
