@@ -224,7 +224,7 @@ func (p *Publisher) SetApp(readyTerm, standbyReason string) {
 // publish sends one patch and records the result.
 func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leadership) {
 	want := p.stateOf(lead)
-	limit := p.patchTimeout()
+	limit := p.patchTimeout(want)
 	patchCtx, cancel := context.WithTimeout(ctx, limitedBy(limit, lead))
 	defer cancel()
 	if limit > patchTimeout {
@@ -299,10 +299,11 @@ func (p *Publisher) cancelWhenOutdated(ctx context.Context, cancel context.Cance
 	}
 }
 
-func (p *Publisher) patchTimeout() time.Duration {
+func (p *Publisher) patchTimeout(want state) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if errors.Is(p.lastErr, errSlow) || statusCode(p.lastErr) == http.StatusGatewayTimeout {
+	isRecheck := p.published.agrees(want)
+	if isRecheck || errors.Is(p.lastErr, errSlow) || statusCode(p.lastErr) == http.StatusGatewayTimeout {
 		return slowPatchTimeout
 	}
 	return patchTimeout

@@ -149,6 +149,25 @@ func TestSlowAPIServerGetsMoreTime(t *testing.T) {
 	}
 }
 
+// Otherwise, the sidecars of a cluster would keep an overloaded API server overloaded.
+func TestRequestsEndAlthoughTheAPIServerStaysSlow(t *testing.T) {
+	for _, handshake := range []time.Duration{0, 200 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			p, c := newFakeAPIServer(), newFakeCandidate()
+			p.setHandshake(handshake)
+			p.setFault(slow(p, 2*time.Second))
+			c.standby("", "paused")
+			startPublisher(t, p, c, false)
+			time.Sleep(10 * time.Minute)
+			expectRole(t, p, "standby")
+			expectReason(t, p, "paused")
+			if got := p.requestCount(); got != 6 {
+				t.Errorf("%d requests, want 6: a timeout, the role, three rechecks and the reason", got)
+			}
+		})
+	}
+}
+
 func TestPatchWithALongTimeoutEndsWhenTheRoleChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := newFakeAPIServer(), newFakeCandidate()

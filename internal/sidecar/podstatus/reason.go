@@ -85,7 +85,7 @@ func (r *reason) postpone(unconfirmed, policy bool) {
 // publishReason writes the reason and the holder, and nothing else, on the Pod. It stops as soon as
 // there is a new role to publish.
 func (p *Publisher) publishReason(ctx context.Context, src Source, lead election.Leadership) {
-	patchCtx, cancel := context.WithTimeout(ctx, patchTimeout)
+	patchCtx, cancel := context.WithTimeout(ctx, slowPatchTimeout)
 	defer cancel()
 	role := p.stateOf(lead)
 	go p.cancelWhenOutdated(patchCtx, cancel, src, role)
@@ -94,7 +94,7 @@ func (p *Publisher) publishReason(ctx context.Context, src Source, lead election
 		annotated[annotations.WaitedFor] = annotationOf(holderPod(lead))
 	}
 	patch := map[string]any{"metadata": map[string]any{"uid": p.cfg.Pod.UID, "annotations": annotated}}
-	err := p.cfg.API.Do(patchCtx, p.request(patchTimeout, patch, func() error { return p.outdated(src, role) }), nil)
+	err := p.cfg.API.Do(patchCtx, p.request(slowPatchTimeout, patch, func() error { return p.outdated(src, role) }), nil)
 	switch {
 	case err == nil:
 		p.reason.succeeded()
