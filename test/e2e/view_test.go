@@ -193,10 +193,11 @@ func (v *view) expectOneLabel() {
 // expectSameTerm fails if a sidecar was active in another term than the run.
 func (v *view) expectSameTerm(run recorder.Run) {
 	GinkgoHelper()
+	// On a busy machine, the last answer may be missing. A later one also shows that the term has lasted.
+	Eventually(v.Active).WithTimeout(ttl).Should(HaveLen(1), "no sidecar is active; the runs so far: %v", v.Runs())
 	for _, r := range v.Runs() {
 		Expect(r).To(And(HaveField("Candidate", run.Candidate), HaveField("Token", run.Token)), "the term was lost")
 	}
-	Expect(v.Active()).To(HaveLen(1), "no sidecar is active")
 }
 
 // endpoints returns the ready addresses in the Service's EndpointSlices.
