@@ -1,6 +1,7 @@
 package sidebyside_test
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -108,8 +109,18 @@ func (c chart) rowName() string { return "chart-" + c.name + "-" + c.helm }
 // outage is the least time for which the machine stays dead. Kubernetes notices after 40 s.
 const outage = 50 * time.Second
 
-// runCharts runs all charts at once, so that they share one death of a machine.
+// chartsAtOnce is how many charts two cores can carry. With nine, the API server needs seconds for a
+// request, and even a control's upgrade takes a minute.
+const chartsAtOnce = 3
+
 func runCharts(t *testing.T, cluster testCluster) {
+	for group := range slices.Chunk(charts, chartsAtOnce) {
+		runTogether(t, cluster, group)
+	}
+}
+
+// runTogether runs some charts at once, so that they share one death of a machine.
+func runTogether(t *testing.T, cluster testCluster, group []chart) {
 	var death, revival barrier
 	var died time.Duration
 	death.do = func(s *side) {
@@ -120,12 +131,12 @@ func runCharts(t *testing.T, cluster testCluster) {
 		s.wait(died + outage - boottime.Now())
 		reconnect(s.t, doomedNode)
 	}
-	seats := make([]machineSeats, len(charts))
+	seats := make([]machineSeats, len(group))
 	for n := range seats {
 		seats[n] = machineSeats{death.seat(), revival.seat()}
 	}
 	var all sync.WaitGroup
-	for n, c := range charts {
+	for n, c := range group {
 		all.Go(func() {
 			defer seats[n].death.leave()
 			defer seats[n].revival.leave()
