@@ -26,7 +26,7 @@ const startTime = time.Minute
 
 func (e *examination) sidecars(context.Context) (success string, err error) {
 	var starting, stopped, silent, stranded []string // Pods
-	var stopReason, failure string                   // an example for the first two lists
+	var stopReason, failure string                   // one example each for stopped and silent
 	ports := map[string]bool{}                       // of the sidecars that do not answer
 	answered := 0
 	for i, c := range e.candidates {

@@ -15,7 +15,7 @@ const (
 	patchTimeout = time.Second
 	// slowPatchTimeout replaces patchTimeout after the API server has answered 504, or has accepted
 	// the connection and not answered: then it works, but needs more time. It also bounds each
-	// patch that does not change the role. With patchTimeout, such a patch would fail and be repeated
+	// recheck, and each patch of the reason. With patchTimeout, those would fail and be repeated
 	// for as long as the API server is slow.
 	slowPatchTimeout = 4 * time.Second
 )
