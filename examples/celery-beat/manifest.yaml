@@ -9,6 +9,7 @@ data:
     from celery import Celery
 
     app = Celery("tasks", broker="redis://broker")
+    app.conf.broker_transport_options = {"socket_connect_timeout": 5, "socket_timeout": 10}
     app.conf.beat_schedule = {
         "tick": {"task": "tasks.tick", "schedule": 1.0, "args": [socket.gethostname()]},
     }
@@ -36,7 +37,7 @@ spec:
       containers:
       - name: beat
         image: localhost/podlease-examples:dev
-        command: [celery, --workdir=/config, --app=tasks, beat, --schedule=/tmp/schedule]
+        command: [celery, --workdir=/config, --app=tasks, beat, --schedule=/tmp/schedule, --loglevel=info]
         volumeMounts:
         - {name: config, mountPath: /config}
       volumes:
