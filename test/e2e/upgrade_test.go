@@ -44,6 +44,7 @@ func specsOfUpgrade(from release.Release) {
 	}, NodeTimeout(10*timeout))
 
 	// Each step adds a Pod, so old and new sidecars share the locks, under each controller.
+	// A SpecTimeout would also count the build of the release in BeforeAll, so these specs have a NodeTimeout.
 	DescribeTable("keep their terms, and get new Pods", func(ctx context.Context, tag string, args []string) {
 		checks := []func(){server.watchTerm(ctx), worker.watchTerm(ctx)}
 		helm(ctx, args...)
@@ -61,9 +62,9 @@ func specsOfUpgrade(from release.Release) {
 			check()
 		}
 	},
-		Entry("in helm upgrade --reuse-values", "dev", append(installArgs(), "--reuse-values"), SpecTimeout(4*timeout)),
-		Entry("in helm rollback", released, []string{"rollback", "podlease"}, SpecTimeout(4*timeout)),
-		Entry("in helm upgrade", "dev", installArgs(quarantine), SpecTimeout(4*timeout)),
+		Entry("in helm upgrade --reuse-values", "dev", append(installArgs(), "--reuse-values"), NodeTimeout(4*timeout)),
+		Entry("in helm rollback", released, []string{"rollback", "podlease"}, NodeTimeout(4*timeout)),
+		Entry("in helm upgrade", "dev", installArgs(quarantine), NodeTimeout(4*timeout)),
 	)
 
 	It("hand their roles over to new sidecars in a rollout", func(ctx context.Context) {
@@ -76,7 +77,7 @@ func specsOfUpgrade(from release.Release) {
 			w.waitReply(ctx, true)
 			v.expectExclusion()
 		}
-	}, SpecTimeout(3*timeout))
+	}, NodeTimeout(3*timeout))
 }
 
 // loadRelease loads the images of a release with a tag, and returns its chart.
