@@ -97,7 +97,7 @@ func (i *injector) args() []string {
 		"--podinfo-dir=" + infoPath,
 	}
 	if i.Exec { // podlease exec reports when the command has ended
-		args = append(args, "--require-command")
+		args = append(args, podview.RequireCommandFlag)
 	} else {
 		args = append(args, "--native-sidecar")
 	}

@@ -144,7 +144,9 @@ func trimProbe(p *corev1.Probe) *corev1.Probe {
 
 // trimArgs keeps the flags of the sidecar that the controllers read.
 func trimArgs(args []string) (kept []string) {
-	for _, flag := range []string{"--redis=", "--priority=", "--lock=", "--key-prefix=", "--ttl=", "--cluster-name="} {
+	for _, flag := range []string{
+		"--redis=", "--priority=", "--lock=", "--key-prefix=", "--ttl=", "--cluster-name=", podview.RequireCommandFlag,
+	} {
 		if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, flag) }); i >= 0 {
 			kept = append(kept, short(args[i], longestOf(flag)))
 		}

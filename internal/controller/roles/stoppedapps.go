@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // stoppedTooLong is how long the active Pod's app container may be down before the role moves to
@@ -22,15 +23,28 @@ func (p *planner) planStoppedApps() {
 		case !c.alive:
 		case before && (c.app.running.IsZero() || !p.lasted(c.app.running, worksAfter)):
 			p.lower[c.UID] = appNotRunning
-		case standbyRuns && p.stopped(c):
+		case standbyRuns && !c.appRuns() && p.stopped(c):
 			p.lower[c.UID] = appNotRunning
 		}
-		if c.active && c.app.running.IsZero() && p.lower[c.UID] == appNotRunning && standbyRuns {
+		if c.active && !c.appRuns() && p.lower[c.UID] == appNotRunning && standbyRuns {
 			p.propose(move{cause: stoppedApp, from: c, why: fmt.Sprintf(
 				"container %s has not run since %s, but a standby's container runs: see kubectl describe pod --namespace %s %s",
 				c.app.name, c.app.stopped.UTC().Format(time.TimeOnly), c.Namespace, c.Name)})
 		}
 	}
+}
+
+// appRuns reports whether the app container runs. A busy kubelet reports a start late, so a term
+// counts as a start too, if the sidecar contends only while podlease exec runs in that container.
+func (c candidate) appRuns() bool {
+	if !c.app.running.IsZero() {
+		return true
+	}
+	if !c.active || !podview.RequiresCommand(c.Pod) {
+		return false
+	}
+	// The API server rounds the container's end down to a whole second.
+	return c.app.ended == nil || c.activeSince().Sub(c.app.stopped) >= time.Second
 }
 
 // stopped reports whether the app container has been down for too long. It returns false for a
@@ -48,7 +62,7 @@ func (p *planner) stopped(c candidate) bool {
 func (p *planner) standbyRuns() bool {
 	return slices.ContainsFunc(p.candidates, func(c candidate) bool {
 		reason := p.lower[c.UID]
-		appRuns := c.Annotations[annotations.Lowered] != appNotRunning
-		return !c.active && c.canTakeOver() && appRuns && (reason == "" || reason == oldRevision)
+		appWorks := c.Annotations[annotations.Lowered] != appNotRunning
+		return !c.active && c.canTakeOver() && appWorks && (reason == "" || reason == oldRevision)
 	})
 }

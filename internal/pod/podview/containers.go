@@ -3,6 +3,7 @@ package podview
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -54,6 +55,15 @@ func OtherContainers(pod *corev1.Pod) []*corev1.Container {
 // IsNativeSidecar reports whether an init container keeps running.
 func IsNativeSidecar(c *corev1.Container) bool {
 	return c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways
+}
+
+// RequireCommandFlag makes a sidecar contend only while podlease exec is connected to it.
+const RequireCommandFlag = "--require-command"
+
+// RequiresCommand reports whether the Pod's injected sidecar has [RequireCommandFlag].
+func RequiresCommand(pod *corev1.Pod) bool {
+	sidecar := Named(pod.Spec.InitContainers, ContainerName)
+	return sidecar != nil && slices.Contains(sidecar.Args, RequireCommandFlag)
 }
 
 // Flag returns the value of a flag of the Pod's sidecar, or an empty string. A manifest without
