@@ -71,7 +71,7 @@ var promise = regexp.MustCompile(`ha(?:s|ve) (?:only |about )*\[?[\d.]+ m?s to s
 func TestEachOtherTimeToStopFollowsFromTheCode(t *testing.T) {
 	usual := timing.Given{}.Times()
 	phrases := map[string][]string{
-		"README.md":        {"your app has [" + timeToStop(usual, false) + " to stop"},
+		"README.md":        {"your app has [" + timeToStop(usual, false) + " to stop", "it has " + timeToStop(usual, true)},
 		"docs/timeline.md": {"within the stop budget of " + seconds(usual.StopBudget)},
 	}
 	for _, document := range documents(t) {
