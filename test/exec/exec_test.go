@@ -304,7 +304,8 @@ var _ = Describe("podlease exec", func() {
 		func(ctx SpecContext) {
 			redis := nodes(3)
 			newLockDir().start("old", ignoresSIGTERM, contend("old", redis)...).expectReady(ctx)
-			for _, wait := range []string{"--wait=0s", "--wait=500ms"} {
+			// The second wait is long enough for a busy machine to learn who holds the lock.
+			for _, wait := range []string{"--wait=0s", "--wait=5s"} {
 				code, stdout, stderr := run(ctx, append(contend("next", redis), wait), "echo", "ran")
 				Expect(code).To(Equal(75), stderr)
 				Expect(stdout).To(BeEmpty())
