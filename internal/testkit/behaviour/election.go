@@ -31,8 +31,7 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 		for name := range setup.Sidecars {
 			Eventually(func() string { return setup.Doc(ctx, name).Holder }).WithContext(ctx).Should(Equal(run.Candidate), name)
 		}
-		Consistently(setup.Recorder.Active).WithTimeout(500 * time.Millisecond).Should(HaveLen(1))
-		Expect(setup.current(run)).NotTo(BeNil(), "the holder lost the lease")
+		setup.expectTermLasts(ctx, run, 500*time.Millisecond)
 		for name := range setup.Sidecars {
 			doc := setup.Doc(ctx, name)
 			Expect(doc.Active).To(Equal(name == run.Candidate), name)
@@ -89,12 +88,11 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 			It("keep their holder while one node is "+fault.name, func(ctx SpecContext) {
 				run := setup.Holder(ctx)
 				fault.begin(setup.Nodes[0])
-				Consistently(func() any { return setup.current(run) }).WithTimeout(2*setup.TTL).
-					ShouldNot(BeNil(), "the holder lost the lease")
+				setup.expectTermLasts(ctx, run, 2*setup.TTL)
 				Expect(setup.Doc(ctx, run.Candidate).Quorum.Held).To(Equal(2))
 				fault.end(setup.Nodes[0])
 				Eventually(func() int { return setup.Doc(ctx, run.Candidate).Quorum.Held }).WithContext(ctx).Should(Equal(3))
-				Expect(setup.current(run)).NotTo(BeNil(), "the holder lost the lease")
+				setup.expectTermLasts(ctx, run, 100*time.Millisecond)
 			}, SpecTimeout(Timeout))
 		}
 	})

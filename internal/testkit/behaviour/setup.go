@@ -134,14 +134,17 @@ func (s *Setup) Holder(ctx context.Context, except ...string) (holder recorder.R
 	return holder
 }
 
-// current returns the current state of a run, or nil if it has ended.
-func (s *Setup) current(run recorder.Run) *recorder.Run {
-	for _, now := range s.Recorder.Active() {
-		if now.Candidate == run.Candidate && now.First == run.First {
-			return &now
-		}
+// expectTermLasts checks that the term of a run has lasted so far, and lasts for d more. On a busy
+// machine, a late answer ends a run, so one term can have several runs.
+func (s *Setup) expectTermLasts(ctx context.Context, run recorder.Run, d time.Duration) {
+	GinkgoHelper()
+	runsSince := func() []recorder.Run {
+		return slices.DeleteFunc(s.Recorder.Runs(), func(r recorder.Run) bool { return r.First.Sent < run.First.Sent })
 	}
-	return nil
+	sameTerm := And(HaveField("Candidate", run.Candidate), HaveField("Token", run.Token),
+		HaveField("FirstInactive", BeZero()))
+	Consistently(runsSince).WithTimeout(d).Should(HaveEach(sameTerm), "the holder lost the lease")
+	Eventually(s.Recorder.Active).WithContext(ctx).Should(ConsistOf(sameTerm), "the holder does not answer")
 }
 
 // ended returns the final state of a run.
