@@ -11,6 +11,9 @@ tests:
 - it: say that passwords cross the network in clear text
   asserts:
   - matchRegexRaw: {pattern: "clear text.*quorums.default.deploy.tls.enabled=true"}
+- it: name the value that must change in steps, so that nobody thinks of Kubernetes' nodes
+  asserts:
+  - matchRegexRaw: {pattern: "quorums.default.deploy.replicas.*one Redis Pod at a time"}
 - it: warn about an even number of nodes
   set: {quorums.default.deploy.replicas: 4}
   asserts:
