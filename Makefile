@@ -150,18 +150,18 @@ fuzz: ## Fuzz every fuzz test for FUZZFOR (1m); an input that fails stays in its
 .PHONY: faults
 faults: ## Test real Redis servers and sidecars under faults, one kind at a time and at random
 	@hack/packages redis-server:redis-server
-	$(FAULTS) ./test/faults
+	$(FAULTS) ./test/redis/faults
 
 .PHONY: faults-catalogue
 faults-catalogue: ## The same without the random faults
 	@hack/packages redis-server:redis-server
-	$(FAULTS) --skip "Many kinds of faults at random" ./test/faults
+	$(FAULTS) --skip "Many kinds of faults at random" ./test/redis/faults
 
 .PHONY: faults-long
 faults-long: ## Test random faults from new seeds for FAULTSFOR (20m); writes build/faults.txt
 	@hack/packages redis-server:redis-server
 	@mkdir -p build
-	$(FAULTS) --focus "Many kinds of faults at random|frozen for two TTLs" ./test/faults -- \
+	$(FAULTS) --focus "Many kinds of faults at random|frozen for two TTLs" ./test/redis/faults -- \
 	  -faults.for=$(FAULTSFOR) -faults.seed=$(FAULTSSEED) -faults.seeds=0 -faults.rounds=200 \
 	  -faults.counted=$(CURDIR)/build/faults.txt
 
@@ -169,13 +169,13 @@ faults-long: ## Test random faults from new seeds for FAULTSFOR (20m); writes bu
 faults-broken: ## Turn the quarantine off and test until two candidates are active at once (at most 10 minutes)
 	@hack/packages redis-server:redis-server
 	@mkdir -p build
-	$(FAULTS) --focus "with the quarantine off" ./test/faults -- \
+	$(FAULTS) --focus "with the quarantine off" ./test/redis/faults -- \
 	  -faults.broken=10m -faults.seed=$(FAULTSSEED) -faults.counted=$(CURDIR)/build/faults.txt
 
 .PHONY: integration-long
 integration-long: ## Run a hundred rounds and check how fast hand-overs are (10 minutes on an idle machine)
 	@hack/packages redis-server:redis-server
-	PODLEASE_LONG=1 go test -count 1 -timeout 60m -v ./test/integration \
+	PODLEASE_LONG=1 go test -count 1 -timeout 60m -v ./test/redis/sidecar \
 	  -ginkgo.focus "Three candidates|Exclusion|A lease" -ginkgo.no-color
 
 .PHONY: e2e
@@ -290,11 +290,11 @@ fail-over: image ## Measure fail-over and lost terms at three TTLs on a new clus
 .PHONY: flood
 flood: ## Measure what a tenant that floods its quorum costs others, 2 minutes
 	@hack/packages redis-server:redis-server
-	go test -count 1 -timeout 10m -v ./test/tenants -ginkgo.focus "The cost of a flood" -ginkgo.no-color -flood 20s
+	go test -count 1 -timeout 10m -v ./test/redis/tenants -ginkgo.focus "The cost of a flood" -ginkgo.no-color -flood 20s
 
 .PHONY: scale
 scale: ## Measure the controller with PODS Pods (50000), INJECTED of them with the sidecar (5000)
-	@assets=$$(hack/envtest-assets) && KUBEBUILDER_ASSETS=$$assets go test -count 1 -timeout 3h ./test/admission \
+	@assets=$$(hack/envtest-assets) && KUBEBUILDER_ASSETS=$$assets go test -count 1 -timeout 3h ./test/apiserver/admission \
 	  -ginkgo.focus "The controller with many Pods" -ginkgo.no-color -ginkgo.timeout 3h -v \
 	  -scale.pods $(PODS) -scale.injected $(INJECTED)
 

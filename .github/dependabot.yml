@@ -12,7 +12,7 @@ updates:
   - package-ecosystem: docker
     directory: /
     schedule: {interval: weekly}
-  # After an update, run: go test ./test/chart -update && make chart-readme
+  # After an update, run: go test ./test/apiserver/chart -update && make chart-readme
   - package-ecosystem: docker
     directory: /charts/podlease
     schedule: {interval: weekly}

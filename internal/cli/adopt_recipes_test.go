@@ -26,7 +26,7 @@ func operatorChart(t *testing.T) string {
 	t.Helper()
 	helm := template.FuncMap{"toJson": func(map[string]string) string { return "{}" }}
 	chart, err := template.New("operator.yaml").Funcs(helm).
-		ParseFiles("../../test/e2e/testdata/operator/templates/operator.yaml")
+		ParseFiles("../../test/cluster/e2e/testdata/operator/templates/operator.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

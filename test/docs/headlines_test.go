@@ -17,8 +17,8 @@ var update = flag.Bool("update", false, "copy the measured figures to "+performa
 
 const (
 	performance = "docs/performance.md"
-	// results has the table that test/sidebyside writes.
-	results     = "test/sidebyside/README.md"
+	// results has the table that test/cluster/sidebyside writes.
+	results     = "test/cluster/sidebyside/README.md"
 	notMeasured = "not measured yet"
 )
 
@@ -47,7 +47,7 @@ type event struct {
 	outcomes []outcome
 }
 
-// mainEvents returns the rows of test/sidebyside that the manual shows.
+// mainEvents returns the rows of test/cluster/sidebyside that the manual shows.
 func mainEvents(t *testing.T) (all []event) {
 	t.Helper()
 	for _, row := range []struct{ name, title string }{

@@ -1,5 +1,5 @@
 // Package install_test runs the script of make install with stand-ins for the programs that it
-// calls. test/e2e runs it on a cluster.
+// calls. test/cluster/e2e runs it on a cluster.
 package install_test
 
 import (

@@ -11,7 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/review"
 )
 
-// The specs in test/admission compare the findings about LimitRanges with a real API server.
+// The specs in test/apiserver/admission compare the findings about LimitRanges with a real API server.
 func TestSizesThatTheNamespaceRefusesAreNamed(t *testing.T) {
 	const app = "{limits: {cpu: 200m, memory: 128Mi}}"
 	for name, c := range map[string]struct {

@@ -24,7 +24,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/redisusers"
 )
 
-// deployed is a quorum with a controller, whose nodes do not run yet. test/tenants has tests with
+// deployed is a quorum with a controller, whose nodes do not run yet. test/redis/tenants has tests with
 // running nodes.
 type deployed struct {
 	*RedisUsers

@@ -14,7 +14,7 @@ import (
 )
 
 // Script is the path of test/cluster/cluster, from the folder of a suite.
-const Script = "../cluster/cluster"
+const Script = "../cluster"
 
 // Run runs a program with this input until it or ctx ends. It returns the standard output without
 // the spaces around it, also after a failure. The error has the command and all that it printed.

@@ -1,0 +1,97 @@
+package e2e_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/testkit/kubetest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+// quickRedis are values for the shortest quarantine that the default TTL allows.
+var quickRedis = []string{"sidecar.quarantine=11s", "quorumDefaults.deploy.minReadySeconds=11"}
+
+var _ = Describe("The packaged chart", Label("helm"), ownCluster, func() {
+	BeforeEach(func(ctx context.Context) {
+		cluster.skipUnlessOwn()
+		cluster.run(ctx, "build", "helm4")
+		uninstall(ctx) // if an earlier run was interrupted
+		DeferCleanup(uninstall)
+	}, NodeTimeout(5*timeout))
+
+	It("is installed, upgraded to hostNetwork and rolled back by Helm 4", func(ctx context.Context) {
+		helm4 := func(args ...string) string { return command(ctx, "helm4", append(args, "--namespace", system)...) }
+		authorities := func() string {
+			return kubectl(ctx, "get", "mutatingwebhookconfiguration/podlease", "validatingwebhookconfiguration/podlease",
+				"--output=jsonpath={..caBundle}")
+		}
+		dir, w := GinkgoT().TempDir(), workload{"packaged", "orders"}
+		helm4("install", "podlease", packageChart(ctx, "helm4", dir, "1.0.0"), "--create-namespace", "--wait",
+			"--set", strings.Join(slices.Concat(images, quickRedis), ","))
+		Expect(helm4("get", "metadata", "podlease")).To(ContainSubstring("server-side apply"))
+		newNamespace(ctx, w.namespace)
+		w.deploy(ctx, 2, "inject", "true")
+		v, run := w.watchRunning(ctx, 2)
+		before, endStream := authorities(), streamOfPods(ctx, w)
+
+		helm4("upgrade", "podlease", packageChart(ctx, "helm4", dir, "1.1.0"), "--reuse-values", "--wait",
+			"--set=hostNetwork=true,replicaCount=3,controller.metricsPort=9444,controller.healthPort=9445")
+		Expect(endStream()).To(BeNumerically(">", 0))
+		Expect(authorities()).To(Equal(before))
+		kubectl(ctx, "--namespace", system, "rollout", "restart", controller) // no node has free ports
+		reconfigured(ctx)
+		Expect(helm4("test", "podlease")).To(MatchRegexp(`Phase: +Succeeded`)) // needs a new Redis user
+		helm4("rollback", "podlease", "--wait")
+		v.expectSameTerm(run)
+		w.waitReply(ctx, true)
+	}, SpecTimeout(4*timeout))
+
+	DescribeTable("lets no Pod of a parent chart start without its sidecar", specOfParent,
+		Entry("when Helm 3 installs it under a long name", "helm", strings.Repeat("r", 53), false, SpecTimeout(2*timeout)),
+		Entry("when Helm 4 adds it in an upgrade", "helm4", "shop", true, SpecTimeout(2*timeout)),
+	)
+})
+
+func specOfParent(ctx context.Context, program, release string, addedLater bool) {
+	parent, w := GinkgoT().TempDir(), workload{system, "orders"}
+	Expect(os.CopyFS(parent, os.DirFS("../../apiserver/chart/testdata/parent"))).To(Succeed())
+	packageChart(ctx, program, filepath.Join(parent, "charts"), "1.0.0")
+	args := []string{
+		"upgrade", "--install", release, parent, "--namespace", system, "--create-namespace",
+		"--set=podlease." + strings.Join(slices.Concat(images, quickRedis), ",podlease."),
+	}
+	DeferCleanup(func(ctx context.Context) { command(ctx, program, "uninstall", release, "--namespace", system) })
+	if addedLater {
+		command(ctx, program, append(args, "--set=podlease.enabled=false", "--wait")...)
+	}
+	var asked sync.Map // from the name of a Pod to its init containers
+	_, stop := kubetest.WatchRoles(client, system, w.selector().LabelSelector, func(pod *corev1.Pod, _ bool) {
+		if pod.Annotations[annotations.Inject] == "true" {
+			asked.Store(pod.Name, pod.Spec.InitContainers)
+		}
+	})
+	defer stop()
+
+	command(ctx, program, args...)
+	w.rolledOut(ctx, "deployment")
+	Expect(asked.Range).To(HaveEach(ContainElement(HaveField("Name", "podlease"))))
+	w.serve(ctx)
+	w.waitReply(ctx, true)
+	Expect(kubectl(ctx, "get", "validatingwebhookconfigurations")).NotTo(ContainSubstring("podlease-installing"))
+}
+
+// packageChart writes an archive of the chart to a folder, and returns its path.
+func packageChart(ctx context.Context, program, dir, version string) string {
+	GinkgoHelper()
+	command(ctx, program, "package", chart, "--version", version, "--destination", dir)
+	return filepath.Join(dir, "podlease-"+version+".tgz")
+}
