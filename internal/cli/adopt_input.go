@@ -19,12 +19,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/adopt"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/manifest"
 	"github.com/podlease/podlease/internal/cmdline/settings"
-	"github.com/podlease/podlease/internal/controller/review"
 )
 
 // workloadName is the argument of podlease adopt. Its zero value matches any workload.
@@ -53,7 +53,7 @@ func parseWorkloadName(args []string) (workloadName, error) {
 		plaintext.HidePasswords(text))}
 }
 
-func (n workloadName) matches(w review.Workload) bool {
+func (n workloadName) matches(w advice.Workload) bool {
 	return n.name == "" || n.name == w.Name && n.kind.Resource == strings.ToLower(w.Kind)+"s"
 }
 
@@ -188,7 +188,7 @@ func skipped(objects []metav1.Object, name workloadName) (texts []string) {
 		if other, ok := object.(*manifest.Foreign); ok {
 			texts = append(texts, other.Describe())
 		}
-		if w, ok := review.AsWorkload(object); ok && name.skips(object) {
+		if w, ok := advice.AsWorkload(object); ok && name.skips(object) {
 			texts = append(texts, fmt.Sprintf("%s %s (a hook of Helm)", w.Kind, w.Name))
 		}
 	}
@@ -201,7 +201,7 @@ func pickWorkload(objects []metav1.Object, name workloadName, namespace string) 
 	var names []string
 	var elsewhere error
 	for _, object := range objects {
-		w, ok := review.AsWorkload(object)
+		w, ok := advice.AsWorkload(object)
 		if !ok || name.skips(object) {
 			continue
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
-	"github.com/podlease/podlease/internal/cli/installation"
-	"github.com/podlease/podlease/internal/cli/survey"
+	"github.com/podlease/podlease/internal/cli/doctor"
+	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
@@ -80,31 +80,31 @@ func (o *doctorOptions) addFlags(flags *settings.Flags) {
 	addOutputFlag(flags, &o.output)
 }
 
-func (o *doctorOptions) diagnose(ctx context.Context, flags *settings.Flags, version string) (survey.Diagnosis, error) {
+func (o *doctorOptions) diagnose(ctx context.Context, flags *settings.Flags, version string) (redischeck.Diagnosis, error) {
 	if o.timeout < time.Millisecond || o.timeout > time.Minute {
-		return survey.Diagnosis{}, flags.Reject("node-timeout", o.timeout.String(), timeoutAllowed)
+		return redischeck.Diagnosis{}, flags.Reject("node-timeout", o.timeout.String(), timeoutAllowed)
 	}
 	if o.redis.Given() {
 		servers, err := o.open(flags)
 		if err != nil {
-			return survey.Diagnosis{}, err
+			return redischeck.Diagnosis{}, err
 		}
 		defer servers.Close()
-		lease := survey.LeaseSettings{NodeTimeout: o.timeout, Quarantine: o.quarantine}
+		lease := redischeck.LeaseSettings{NodeTimeout: o.timeout, Quarantine: o.quarantine}
 		return servers.Diagnose(ctx, o.names, lease), nil
 	}
 	k, err := connect(o.Config, "set --redis to "+flags.Allowed("redis"))
 	if err != nil {
-		return survey.Diagnosis{}, err
+		return redischeck.Diagnosis{}, err
 	}
-	return installation.Examine(ctx, k, o.Namespace, version)
+	return doctor.Examine(ctx, k, o.Namespace, version)
 }
 
-func exitOf(v survey.Verdict) error {
+func exitOf(v redischeck.Verdict) error {
 	switch v {
-	case survey.Unfit:
+	case redischeck.Unfit:
 		return exit.Code(exit.Unfit)
-	case survey.Warning:
+	case redischeck.Warning:
 		return exit.Code(exit.Other)
 	default:
 		return nil
@@ -112,7 +112,7 @@ func exitOf(v survey.Verdict) error {
 }
 
 // diagnosis is the output of podlease doctor.
-type diagnosis struct{ survey.Diagnosis }
+type diagnosis struct{ redischeck.Diagnosis }
 
 func (d diagnosis) writeTable(w io.Writer) error {
 	for _, node := range d.Nodes {
@@ -128,32 +128,32 @@ func (d diagnosis) writeTable(w io.Writer) error {
 }
 
 // word returns a verdict for people. JSON and YAML have the verdict itself.
-func word(v survey.Verdict) string {
+func word(v redischeck.Verdict) string {
 	switch v {
-	case survey.Fit:
+	case redischeck.Fit:
 		return "ok"
-	case survey.Unfit:
+	case redischeck.Unfit:
 		return "error"
 	default:
 		return string(v)
 	}
 }
 
-func nodeWord(node survey.Health) string {
+func nodeWord(node redischeck.Health) string {
 	if !node.Reachable() {
 		return "not reachable"
 	}
 	return word(node.Verdict)
 }
 
-func title(c survey.Check) string {
-	if c.Name == survey.QuarantineCheck {
+func title(c redischeck.Check) string {
+	if c.Name == redischeck.QuarantineCheck {
 		return "quarantine"
 	}
 	return c.Name
 }
 
-func writeChecks(w io.Writer, checks []survey.Check) {
+func writeChecks(w io.Writer, checks []redischeck.Check) {
 	verdictWidth, nameWidth := 0, 0
 	for _, c := range checks {
 		verdictWidth, nameWidth = max(verdictWidth, len(word(c.Verdict))), max(nameWidth, len(title(c)))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/survey"
+	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
 	"github.com/podlease/podlease/internal/lease/naming"
@@ -23,7 +23,7 @@ const nodeTimeout = 2 * time.Second
 // nodeOptions select the Redis nodes and the names of the keys.
 type nodeOptions struct {
 	redis      nodes.Settings
-	names      survey.Names
+	names      redischeck.Names
 	quarantine time.Duration
 	stderr     io.Writer // for warnings
 }
@@ -43,7 +43,7 @@ func (o *nodeOptions) addFlags(f *settings.Flags) {
 }
 
 // open checks the settings and connects to the nodes.
-func (o *nodeOptions) open(f *settings.Flags) (*survey.Nodes, error) {
+func (o *nodeOptions) open(f *settings.Flags) (*redischeck.Nodes, error) {
 	if o.quarantine < 0 {
 		return nil, f.Reject("quarantine", o.quarantine.String(), f.Allowed("quarantine"))
 	}
@@ -57,7 +57,7 @@ func (o *nodeOptions) open(f *settings.Flags) (*survey.Nodes, error) {
 	for i := range configs {
 		configs[i].ClientName, configs[i].AllowUnfit = "podlease", true // the report also shows ineligible nodes
 	}
-	return survey.Open(configs)
+	return redischeck.Open(configs)
 }
 
 // redisReport has the state of the locks on the Redis nodes. If the user chose a namespace, it also
@@ -69,7 +69,7 @@ type redisReport struct {
 }
 
 type redisLock struct {
-	survey.Lock
+	redischeck.Lock
 	Pods []labelledPod `json:"pods,omitempty"`
 }
 
@@ -81,7 +81,7 @@ type labelledPod struct {
 	Agrees bool `json:"agrees"`
 }
 
-func (o *statusOptions) askRedis(ctx context.Context, servers *survey.Nodes, locks []string) (report, error) {
+func (o *statusOptions) askRedis(ctx context.Context, servers *redischeck.Nodes, locks []string) (report, error) {
 	var candidates []cluster.Candidate
 	if o.Namespace != "" || o.All {
 		k, err := cluster.Connect(o.Config)
@@ -109,7 +109,7 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *survey.Nodes, loc
 
 // labelled returns the Pods of a lock, and whether their labels agree with the nodes. A holder's
 // identity may begin with the name of its cluster.
-func labelled(candidates []cluster.Candidate, l survey.Lock) []labelledPod {
+func labelled(candidates []cluster.Candidate, l redischeck.Lock) []labelledPod {
 	var pods []labelledPod
 	for _, c := range candidates {
 		if c.Lock != l.Lock {
@@ -159,7 +159,7 @@ func (r redisReport) writeTable(w io.Writer) error {
 	return nil
 }
 
-func heldBy(l survey.Lock) string {
+func heldBy(l redischeck.Lock) string {
 	switch q := l.Quorum; {
 	case l.Holder != "":
 		return fmt.Sprintf("held by %s, %d of %d nodes", l.Holder, q.Held, q.Size)
@@ -173,7 +173,7 @@ func heldBy(l survey.Lock) string {
 	}
 }
 
-func answered(q survey.VoteCount) string {
+func answered(q redischeck.VoteCount) string {
 	text := fmt.Sprintf("%d of %d nodes answered", q.Answered, q.Size)
 	if q.Ineligible > 0 {
 		text += fmt.Sprintf(", %d of them ineligible", q.Ineligible)
@@ -186,7 +186,7 @@ func answered(q survey.VoteCount) string {
 
 // token describes the fencing token. Without a quorum of equal counters, it only describes the next
 // one, because an attempt that failed may also have increased a counter.
-func token(l survey.Lock) string {
+func token(l redischeck.Lock) string {
 	switch {
 	case l.TermToken != 0:
 		return fmt.Sprintf(", fencing token %d", l.TermToken)
@@ -197,7 +197,7 @@ func token(l survey.Lock) string {
 	}
 }
 
-func writeNodes(w io.Writer, votes []survey.LockOnNode) error {
+func writeNodes(w io.Writer, votes []redischeck.LockOnNode) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "  NODE\tHELD BY\tEXPIRES IN\tLATENCY")
 	for _, v := range votes {
@@ -215,7 +215,7 @@ func writeNodes(w io.Writer, votes []survey.LockOnNode) error {
 	return table.Flush()
 }
 
-func writeIneligible(w io.Writer, votes []survey.LockOnNode) {
+func writeIneligible(w io.Writer, votes []redischeck.LockOnNode) {
 	for _, v := range votes {
 		if v.Ineligible != "" {
 			fmt.Fprintf(w, "  node %s is ineligible: %s\n", v.Node, v.Ineligible)
@@ -224,7 +224,7 @@ func writeIneligible(w io.Writer, votes []survey.LockOnNode) {
 }
 
 // writeQuarantine names the nodes that grant no new lease yet, and says if that delays an election.
-func writeQuarantine(w io.Writer, l survey.Lock) {
+func writeQuarantine(w io.Writer, l redischeck.Lock) {
 	for _, v := range l.Nodes {
 		if v.QuarantineMs > 0 {
 			fmt.Fprintf(w, "  node %s is in quarantine for %v more, because it has just started\n",

@@ -11,7 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/base/build"
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/installation"
+	"github.com/podlease/podlease/internal/cli/doctor"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -57,7 +57,7 @@ func (t *tool) printClusterVersions(ctx context.Context, config cluster.Config) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
-	running, err := installation.Versions(ctx, k)
+	running, err := doctor.Versions(ctx, k)
 	if err == nil && len(running) == 0 {
 		fmt.Fprintln(t.Stdout, "cluster: no controller and no sidecar with a version")
 	}

@@ -9,7 +9,7 @@ import (
 // podlease doctor prints the address of the section.
 func TestEachProblemOfTheDoctorHasASectionInTheRunbook(t *testing.T) {
 	sections := anchors(read(t, root+"/docs/runbook.md"))
-	files, _ := filepath.Glob(root + "/internal/cli/installation/*.go")
+	files, _ := filepath.Glob(root + "/internal/cli/doctor/*.go")
 	constant, problems := regexp.MustCompile(`\w +problem = "(.*)"`), 0
 	for _, file := range files {
 		for _, m := range constant.FindAllStringSubmatch(read(t, file), -1) {

@@ -14,16 +14,16 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/podlease/podlease/internal/controller/injection"
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // Facts are the objects that adopt has read from a cluster or from a manifest.
 type Facts struct {
-	// Workload is of a kind that [review.AsWorkload] knows.
+	// Workload is of a kind that [advice.AsWorkload] knows.
 	Workload metav1.Object
 	// Beside are the other objects of the workload's namespace.
 	Beside []metav1.Object
@@ -93,14 +93,14 @@ type planner struct {
 	wish Wish
 
 	// today is the workload as it is, with the app container that the plan chooses.
-	today    review.Workload
+	today    advice.Workload
 	shape    shape
 	services []*corev1.Service // the Services that select the Pods today
 	clients  []link
 	reach    reach
 	// parts are the parts that each standby would have. open has those that the user has not
 	// accepted, and they keep the steps from adding a replica.
-	parts, open []review.Part
+	parts, open []advice.Part
 	// addsAffinity means that the steps keep all Pods on one machine, for a ReadWriteOnce claim.
 	addsAffinity bool
 	// standbyIsOptional means that a chart's standby needs a value that the chart may not have.
@@ -169,7 +169,7 @@ func (p *planner) planForAdopted() {
 // newPlanner returns a planner that has made all choices that do not depend on the image.
 func newPlanner(facts Facts, wish Wish) *planner {
 	p := &planner{Facts: facts, wish: wish, shape: shapeOf(facts.Workload)}
-	p.today, _ = review.AsWorkload(facts.Workload)
+	p.today, _ = advice.AsWorkload(facts.Workload)
 	p.Plan = Plan{
 		Kind: p.today.Kind, Namespace: p.today.Namespace, Name: p.today.Name, Annotations: map[string]string{},
 		Alternatives: []Alternative{}, Parts: []Part{}, Blockers: []string{}, Warnings: []string{}, Steps: []Step{},
@@ -178,7 +178,7 @@ func newPlanner(facts Facts, wish Wish) *planner {
 	if managedByHelm(facts.Workload) {
 		p.Helm = &Chart{Release: releaseOf(facts.Workload)}
 	}
-	p.services = p.today.Services(review.Cluster{Services: all[*corev1.Service](facts.Beside)})
+	p.services = p.today.Services(advice.Cluster{Services: all[*corev1.Service](facts.Beside)})
 	p.future = map[target]metav1.Object{p.workload(): facts.Workload}
 	for _, s := range p.services {
 		p.future[serviceTarget(s)] = s
@@ -223,10 +223,10 @@ func (p *planner) set(key, value string) {
 }
 
 // afterSteps returns the workload and the objects beside it as the steps so far leave them.
-func (p *planner) afterSteps() (review.Workload, review.Cluster) {
+func (p *planner) afterSteps() (advice.Workload, advice.Cluster) {
 	namespace := p.likeliestNamespace()
-	w, _ := review.AsWorkload(withNamespace(p.future[p.workload()], namespace))
-	cluster := review.ClusterOf(p.Beside)
+	w, _ := advice.AsWorkload(withNamespace(p.future[p.workload()], namespace))
+	cluster := advice.ClusterOf(p.Beside)
 	cluster.Minor, cluster.Services, cluster.Policies = p.Minor, nil, append(cluster.Policies, p.addedPolicies...)
 	for _, s := range p.services {
 		if future, ok := p.future[serviceTarget(s)].(*corev1.Service); ok {
@@ -242,7 +242,7 @@ func (p *planner) afterSteps() (review.Workload, review.Cluster) {
 // runWebhookChecks runs the webhook's checks on the result of the steps.
 func (p *planner) runWebhookChecks() {
 	w, cluster := p.afterSteps()
-	result := review.CheckOffline(w, cluster)
+	result := advice.CheckOffline(w, cluster)
 	switch {
 	case result.Refusal != nil && p.lacksCommand(): // chooseCommand has said what to do
 	case result.Refusal != nil:

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
@@ -22,9 +22,9 @@ func (p *planner) warnOrBlock(format string, args ...any) {
 
 // otherUsers returns the other workloads of the release that ask for podlease. In files, only two
 // different names show that workloads belong to different releases.
-func (p *planner) otherUsers() (others []review.Workload) {
+func (p *planner) otherUsers() (others []advice.Workload) {
 	for _, o := range slices.Concat(p.Beside, p.Elsewhere) {
-		other, ok := review.AsWorkload(o)
+		other, ok := advice.AsWorkload(o)
 		isThis := targetOf(other) == p.workload() && other.Namespace == p.Namespace
 		inRelease := releaseOf(o) == p.Helm.Release || p.FromFiles && (releaseOf(o) == "" || p.Helm.Release == "")
 		if ok && inRelease && !isThis && other.WantsSidecar() {
@@ -36,13 +36,13 @@ func (p *planner) otherUsers() (others []review.Workload) {
 
 // twins returns the other workloads of a rendered chart that seem to have got this one's annotations,
 // because the chart gives one value to several Pod templates.
-func (p *planner) twins() []review.Workload {
+func (p *planner) twins() []advice.Workload {
 	if p.Helm == nil || !p.FromFiles {
 		return nil
 	}
 	own := maps.Clone(p.today.Template.Annotations)
 	maps.DeleteFunc(own, func(key, _ string) bool { return !strings.HasPrefix(key, annotations.Prefix) })
-	return slices.DeleteFunc(p.otherUsers(), func(other review.Workload) bool {
+	return slices.DeleteFunc(p.otherUsers(), func(other advice.Workload) bool {
 		for key, value := range own {
 			if other.Template.Annotations[key] != value {
 				return true

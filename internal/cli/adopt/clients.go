@@ -10,9 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/cli/manifest"
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -197,18 +197,18 @@ func (p *planner) forwarded() []link {
 }
 
 // otherWorkloads returns the other workloads whose Pods serve behind a Service.
-func (p *planner) otherWorkloads(s *corev1.Service) (others []review.Workload) {
+func (p *planner) otherWorkloads(s *corev1.Service) (others []advice.Workload) {
 	for _, o := range p.Beside {
-		other, ok := review.AsWorkload(o)
+		other, ok := advice.AsWorkload(o)
 		if f, isForeign := o.(*manifest.Foreign); isForeign {
-			other, ok = review.AsWorkload(&appsv1.Deployment{
+			other, ok = advice.AsWorkload(&appsv1.Deployment{
 				ObjectMeta: f.ObjectMeta, Spec: appsv1.DeploymentSpec{Template: f.Spec.Template},
 			})
 			other.Kind = f.Kind
 		}
 		isThis := other.Kind == p.Kind && other.Name == p.Name
 		if ok && !shapeOf(o).batch() && !isThis &&
-			len(other.Services(review.Cluster{Services: []*corev1.Service{s}})) > 0 {
+			len(other.Services(advice.Cluster{Services: []*corev1.Service{s}})) > 0 {
 			others = append(others, other)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
 )
 
 // Tree is a JSON object in a patch.
@@ -36,7 +36,7 @@ type change struct {
 // target names an object for kubectl, as in deployment/orders.
 type target string
 
-func targetOf(w review.Workload) target { return target(strings.ToLower(w.Kind) + "/" + w.Name) }
+func targetOf(w advice.Workload) target { return target(strings.ToLower(w.Kind) + "/" + w.Name) }
 
 func (p *planner) workload() target { return targetOf(p.today) }
 

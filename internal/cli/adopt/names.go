@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )

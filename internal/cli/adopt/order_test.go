@@ -12,9 +12,9 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/cli/adopt"
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -88,7 +88,7 @@ type world struct {
 }
 
 type state struct {
-	review.Workload
+	advice.Workload
 	replicas int32
 	recreate bool
 	services []*corev1.Service
@@ -97,7 +97,7 @@ type state struct {
 func (w *world) read(t *testing.T) (s state) {
 	t.Helper()
 	facts := factsOf(t, string(w.workload)+"\n---\n"+string(w.service))
-	s.Workload, _ = review.AsWorkload(facts.Workload)
+	s.Workload, _ = advice.AsWorkload(facts.Workload)
 	var d appsv1.Deployment // a StatefulSet has the same field for replicas
 	if err := json.Unmarshal(w.workload, &d); err != nil {
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func (w *world) follow(t *testing.T, plan adopt.Plan) (problems []string) {
 	if now.Mode == "" || w.oldPods || !w.sidecars {
 		problems = append(problems, "the steps end before all Pods have a mode")
 	}
-	for _, f := range now.Findings(review.Cluster{Services: now.services}) {
+	for _, f := range now.Findings(advice.Cluster{Services: now.services}) {
 		if f.Kind == podplan.BypassesForwarder || f.Kind == podplan.ReachesStandbys || f.Kind == podplan.TrialGap {
 			problems = append(problems, f.Problem)
 		}
@@ -188,7 +188,7 @@ func (w *world) check(first, now state) (problems []string) {
 			}
 		}
 	}
-	if refusal := review.CheckOffline(now.Workload, review.Cluster{}).Refusal; refusal != nil {
+	if refusal := advice.CheckOffline(now.Workload, advice.Cluster{}).Refusal; refusal != nil {
 		problems = append(problems, refusal.Error())
 	}
 	return problems

@@ -6,7 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
 )
 
 // canShareMachine reports whether a second Pod could start if it had to run beside the first one.
@@ -53,7 +53,7 @@ func (p *planner) lacksSpread() bool {
 	}
 	placedByUser := p.today.OnOneMachine() || slices.ContainsFunc(spec.TopologySpreadConstraints, byMachine) ||
 		p.repelsItself()
-	tiedByVolume := slices.ContainsFunc(p.open, hasHarm(review.NeedsAffinity, review.MayNotMount))
+	tiedByVolume := slices.ContainsFunc(p.open, hasHarm(advice.NeedsAffinity, advice.MayNotMount))
 	return !placedByUser && !tiedByVolume
 }
 

@@ -11,9 +11,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/cli/adopt"
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -133,7 +133,7 @@ type objects map[string][]byte
 
 func objectsOf(t *testing.T, facts adopt.Facts) objects {
 	t.Helper()
-	w, _ := review.AsWorkload(facts.Workload)
+	w, _ := advice.AsWorkload(facts.Workload)
 	all := objects{strings.ToLower(w.Kind) + "/" + w.Name: mustJSON(t, facts.Workload)}
 	for _, o := range facts.Beside {
 		if s, ok := o.(*corev1.Service); ok {

@@ -8,15 +8,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // listsUnready reports whether a Service's clients would also reach a standby that is not Ready.
 func (p *planner) listsUnready(s *corev1.Service) bool {
 	readiness := cmp.Or(p.today.Template.Annotations[annotations.Readiness], annotations.ReadinessActive)
-	return s.Spec.PublishNotReadyAddresses || review.IgnoresReadiness(s, readiness)
+	return s.Spec.PublishNotReadyAddresses || advice.IgnoresReadiness(s, readiness)
 }
 
 func (p *planner) linksOf(s *corev1.Service) []link {

@@ -7,11 +7,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// Part is a [review.Part] that keeps the steps from adding a replica, unless the user accepts it.
+// Part is a [advice.Part] that keeps the steps from adding a replica, unless the user accepts it.
 type Part struct {
 	Name   string `json:"name"`
 	Effect string `json:"effect"`
@@ -31,8 +31,8 @@ const (
 )
 
 // unseenService stands for the Services that the user has left out of the files.
-var unseenService = review.Part{
-	Name: "service/unseen", Harm: review.ActsBeside,
+var unseenService = advice.Part{
+	Name: "service/unseen", Harm: advice.ActsBeside,
 	Effect: "the app listens at a port, and a standby would refuse the clients of a Service that is not in the " +
 		"files; give adopt the Services with another --filename, or accept this if there is none",
 }
@@ -70,17 +70,17 @@ func (p *planner) weighParts() {
 				cmp.Or(strings.Join(acceptable, " or "), "no --accept"))
 		}
 	}
-	if p.shape.daemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, hasHarm(review.OfTheMachine)) {
+	if p.shape.daemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, hasHarm(advice.OfTheMachine)) {
 		p.block("each Pod of this DaemonSet seems to work for its own machine, and podlease would stop all but one: "+
 			"if one Pod can do the work of all, give --mode %s", p.Mode)
 	}
 	p.open = slices.DeleteFunc(slices.Clone(p.parts), p.accepts)
-	needsMore := func(part review.Part) bool { return part.Harm != review.NeedsAffinity }
+	needsMore := func(part advice.Part) bool { return part.Harm != advice.NeedsAffinity }
 	if len(p.open) > 0 && !slices.ContainsFunc(p.open, needsMore) && p.canShareMachine() {
 		p.open, p.addsAffinity = nil, true
 	}
 	for _, part := range p.parts {
-		if part.Harm != review.NeedsAffinity || !p.canShareMachine() {
+		if part.Harm != advice.NeedsAffinity || !p.canShareMachine() {
 			p.Parts = append(p.Parts, Part{part.Name, part.Effect, isAcceptable(part), p.accepts(part)})
 		} else if !p.addsAffinity {
 			p.warn("%s: the steps add a Pod affinity for that as soon as they add a standby", part.Effect)
@@ -88,21 +88,21 @@ func (p *planner) weighParts() {
 	}
 }
 
-func hasHarm(kinds ...review.Harm) func(review.Part) bool {
-	return func(part review.Part) bool { return slices.Contains(kinds, part.Harm) }
+func hasHarm(kinds ...advice.Harm) func(advice.Part) bool {
+	return func(part advice.Part) bool { return slices.Contains(kinds, part.Harm) }
 }
 
-func isAcceptable(part review.Part) bool {
-	return !hasHarm(review.NeedsAffinity, review.OnlyOnePod)(part)
+func isAcceptable(part advice.Part) bool {
+	return !hasHarm(advice.NeedsAffinity, advice.OnlyOnePod)(part)
 }
 
-func (p *planner) accepts(part review.Part) bool {
+func (p *planner) accepts(part advice.Part) bool {
 	return isAcceptable(part) && slices.Contains(p.wish.Accept, part.Name)
 }
 
 // mayNotStart reports whether a new Pod may have to wait for an old one's volume or port.
 func (p *planner) mayNotStart() bool {
-	return slices.ContainsFunc(p.open, hasHarm(review.MayNotMount, review.NeedsAffinity, review.OnlyOnePod))
+	return slices.ContainsFunc(p.open, hasHarm(advice.MayNotMount, advice.NeedsAffinity, advice.OnlyOnePod))
 }
 
 // finalReplicas is the number of replicas after the steps.

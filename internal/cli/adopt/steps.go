@@ -7,7 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 
-	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )

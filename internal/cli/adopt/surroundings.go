@@ -8,8 +8,8 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/base/plaintext"
-	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 

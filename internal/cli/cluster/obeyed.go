@@ -8,8 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -32,7 +32,7 @@ func (c *Cluster) Unobeyed(ctx context.Context, candidates []Candidate, answers 
 		if mayBeObeyed[lock] || slices.ContainsFunc(byLock[lock], follows) {
 			continue
 		}
-		remedy := review.ChooseMode()
+		remedy := advice.ChooseMode()
 		if first := byLock[lock][0]; first.Annotations[annotations.Mode] == annotations.ModeAsk {
 			remedy = "make the app ask http://127.0.0.1:" + first.Port() + "/leader before its task"
 		}
@@ -42,7 +42,7 @@ func (c *Cluster) Unobeyed(ctx context.Context, candidates []Candidate, answers 
 	return out
 }
 
-// roleFollower returns [review.FollowsRole] for candidates. The function lists the Services of a
+// roleFollower returns [advice.FollowsRole] for candidates. The function lists the Services of a
 // namespace at most once, and reports true if it cannot.
 func (c *Cluster) roleFollower(ctx context.Context) func(Candidate) bool {
 	lists := map[string]func() ([]*corev1.Service, error){}
@@ -52,7 +52,7 @@ func (c *Cluster) roleFollower(ctx context.Context) func(Candidate) bool {
 			lists[namespace] = sync.OnceValues(func() ([]*corev1.Service, error) { return c.Services(ctx, namespace) })
 		}
 		services, err := lists[namespace]()
-		facts := review.Cluster{RoleLabel: candidate.RoleLabel(), Services: services}
-		return err != nil || review.FollowsRole(podplan.OutlineOf(candidate.Pod), facts)
+		facts := advice.Cluster{RoleLabel: candidate.RoleLabel(), Services: services}
+		return err != nil || advice.FollowsRole(podplan.OutlineOf(candidate.Pod), facts)
 	}
 }

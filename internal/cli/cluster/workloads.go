@@ -19,12 +19,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/version"
 
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
 )
 
 // Workload is an object with a Pod template.
 type Workload struct {
-	review.Workload
+	advice.Workload
 	// Own is the metadata of the workload itself.
 	Own metav1.Object
 	// ScaledToZero means that the user wants no Pod.
@@ -65,7 +65,7 @@ func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []Work
 
 // newWorkload omits Jobs that have ended or are suspended, and those that users edit through their owner.
 func newWorkload(object runtime.Object) (w Workload, ok bool) {
-	w.Workload, ok = review.AsWorkload(object)
+	w.Workload, ok = advice.AsWorkload(object)
 	w.Own, _ = object.(metav1.Object)
 	switch o := object.(type) {
 	case *batchv1.Job:

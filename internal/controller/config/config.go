@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
+	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/cmdline/settings"
-	"github.com/podlease/podlease/internal/controller/injection"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )

@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/podlease/podlease/internal/controller/injection"
-	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 

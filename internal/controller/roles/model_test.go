@@ -12,9 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/controller/machines"
-	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )

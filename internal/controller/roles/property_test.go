@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/admission/injection"
 )
 
 var seeds = flag.Uint64("seeds", 200, "how many rollouts TestRolloutsEndAsInKubernetesAlone tries")

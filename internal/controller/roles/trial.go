@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/cmdline/exit"
-	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 

@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
 )
 
 // Limits of the look-ups beside a workload. They only improve warnings, so they must cost little.
@@ -32,7 +32,7 @@ func (w *Workloads) lookUp(ctx context.Context, read func(context.Context)) {
 
 // services returns the Services beside a workload that needs them, or nil if it cannot read them.
 // A cache would hold all Services of the cluster, and could lack those of the same apply.
-func (w *Workloads) services(ctx context.Context, workload review.Workload) (out []*corev1.Service) {
+func (w *Workloads) services(ctx context.Context, workload advice.Workload) (out []*corev1.Service) {
 	namespace := workload.Namespace
 	if !workload.NeedsServices() || namespace == "" {
 		return nil
@@ -50,7 +50,7 @@ func (w *Workloads) services(ctx context.Context, workload review.Workload) (out
 }
 
 // pods returns the Pods of a workload whose count grows, or nil if it cannot read them.
-func (w *Workloads) pods(ctx context.Context, write review.Write) (out []corev1.Pod) {
+func (w *Workloads) pods(ctx context.Context, write advice.Write) (out []corev1.Pod) {
 	if !write.Grows(write.Written.Replicas()) {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (w *Workloads) pods(ctx context.Context, write review.Write) (out []corev1.
 }
 
 // claims returns those claims of a workload with standbys that exist, and that it can read.
-func (w *Workloads) claims(ctx context.Context, workload review.Workload) (out []*corev1.PersistentVolumeClaim) {
+func (w *Workloads) claims(ctx context.Context, workload advice.Workload) (out []*corev1.PersistentVolumeClaim) {
 	var names []string
 	for _, v := range workload.Pod.Spec.Volumes {
 		if v.PersistentVolumeClaim != nil && len(names) < mostClaims {

@@ -18,9 +18,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
+	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/base/logging"
-	"github.com/podlease/podlease/internal/controller/injection"
-	"github.com/podlease/podlease/internal/controller/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/pauses"
 	"github.com/podlease/podlease/internal/pod/podsettings"

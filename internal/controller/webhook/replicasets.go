@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/podlease/podlease/internal/controller/podplan"
+	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 // withReplicaSet reads the ReplicaSet of a Pod with a forwarder. An error refuses no Pod: without

@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 // StandbysPath is the path of the webhook for podlease.io/standbys. A controller that does not know
@@ -61,7 +61,7 @@ func (s *Standbys) Handle(ctx context.Context, req admission.Request) admission.
 }
 
 // podsOf returns the metadata of the unfinished Pods that a workload's selector matches.
-func podsOf(ctx context.Context, live client.Reader, w review.Workload) ([]corev1.Pod, error) {
+func podsOf(ctx context.Context, live client.Reader, w advice.Workload) ([]corev1.Pod, error) {
 	selector, err := metav1.LabelSelectorAsSelector(w.Selector)
 	if err != nil || w.Selector == nil || w.Namespace == "" {
 		return nil, nil //nolint:nilerr // The API server refuses such a workload, with a better message.

@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
-	"github.com/podlease/podlease/internal/controller/injection"
+	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/controller/webhook"
 )
 

@@ -16,9 +16,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
-	"github.com/podlease/podlease/internal/controller/injection"
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 // Workloads checks Deployments and other workloads. It refuses a workload if the API server would
@@ -51,7 +51,7 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	now := w.review(ctx, write.Written)
 	write.Pods = w.pods(ctx, write)
 	now.Warnings = slices.Concat(now.Warnings, podplan.Texts(write.Findings()), w.conflict(ctx, now.Pod))
-	var before review.Result
+	var before advice.Result
 	if req.Operation == admissionv1.Update && (now.Refusal != nil || len(now.Hints) > 0) {
 		before = w.review(ctx, write.Stored)
 	}
@@ -85,21 +85,21 @@ func (w *Workloads) conflict(ctx context.Context, trial *corev1.Pod) []string {
 	return []string{"podlease refuses new Pods for now: " + refusal}
 }
 
-func sameRefusal(a, b review.Result) bool {
+func sameRefusal(a, b advice.Result) bool {
 	return a.Refusal != nil && b.Refusal != nil && a.Refusal.Error() == b.Refusal.Error()
 }
 
-func (w *Workloads) review(ctx context.Context, workload review.Workload) review.Result {
+func (w *Workloads) review(ctx context.Context, workload advice.Workload) advice.Result {
 	settings, err := withAccess(ctx, w.Quorums, w.Settings, workload.Namespace, workload.Template.Annotations)
 	if err != nil { // accept the workload, because the webhook for Pods checks the quorum again
 		w.Log.Error(err, "quorum of a workload not checked", "namespace", workload.Namespace, "name", workload.Name)
 	}
-	beside := review.Cluster{Services: w.services(ctx, workload), Claims: w.claims(ctx, workload)}
-	return review.Check(workload, settings, beside)
+	beside := advice.Cluster{Services: w.services(ctx, workload), Claims: w.claims(ctx, workload)}
+	return advice.Check(workload, settings, beside)
 }
 
 // readWrite reads the workload of a request, and for an update also the stored one.
-func readWrite(req admission.Request) (write review.Write, err error) {
+func readWrite(req admission.Request) (write advice.Write, err error) {
 	write.Written, err = readWorkload(req, req.Object.Raw)
 	if err == nil && req.Operation == admissionv1.Update {
 		write.Stored, err = readWorkload(req, req.OldObject.Raw)
@@ -107,16 +107,16 @@ func readWrite(req admission.Request) (write review.Write, err error) {
 	return write, err
 }
 
-func readWorkload(req admission.Request, raw []byte) (review.Workload, error) {
+func readWorkload(req admission.Request, raw []byte) (advice.Workload, error) {
 	object := newWorkload(req.Kind.Kind)
 	if object == nil {
-		return review.Workload{}, fmt.Errorf("the kind %q is no workload", req.Kind.Kind)
+		return advice.Workload{}, fmt.Errorf("the kind %q is no workload", req.Kind.Kind)
 	}
 	if err := json.Unmarshal(raw, object); err != nil {
-		return review.Workload{}, fmt.Errorf("read the %s: %w", req.Kind.Kind, err)
+		return advice.Workload{}, fmt.Errorf("read the %s: %w", req.Kind.Kind, err)
 	}
 	object.SetNamespace(req.Namespace)
-	workload, _ := review.AsWorkload(object) // it knows each kind of newWorkload
+	workload, _ := advice.AsWorkload(object) // it knows each kind of newWorkload
 	return workload, nil
 }
 

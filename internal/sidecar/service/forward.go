@@ -8,7 +8,7 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/forwarding"
-	"github.com/podlease/podlease/internal/sidecar/standing"
+	"github.com/podlease/podlease/internal/sidecar/succession"
 )
 
 func (s *sidecar) listenForForwarder(ctx context.Context) (err error) {
@@ -30,11 +30,11 @@ func (s *sidecar) listenForForwarder(ctx context.Context) (err error) {
 	return nil
 }
 
-func (s *sidecar) forwarding() *standing.Forwarding {
+func (s *sidecar) forwarding() *succession.Forwarding {
 	if s.forwarder == nil {
 		return nil
 	}
-	return &standing.Forwarding{
+	return &succession.Forwarding{
 		StepsDown: s.opt.OnRetire != config.OnRetireStay, WhenReady: s.opt.OnRetire == config.OnRetireWhenReady,
 		OnReady: s.forwarder.Ready, LeavePorts: s.forwarder.LeavePorts,
 	}

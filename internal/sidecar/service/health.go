@@ -6,7 +6,7 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/apiserver"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/podinfo"
-	"github.com/podlease/podlease/internal/sidecar/standing"
+	"github.com/podlease/podlease/internal/sidecar/succession"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 )
 
@@ -25,7 +25,7 @@ func newApp(opt *config.Config) *workload.Health {
 }
 
 // newStanding returns nil if there are neither annotations nor probes to follow.
-func (s *sidecar) newStanding() *standing.Driver {
+func (s *sidecar) newStanding() *succession.Driver {
 	if s.opt.AppProbe == nil && s.opt.PodinfoDir == "" && !s.opt.RequireCommand && !s.opt.Forward {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (s *sidecar) newStanding() *standing.Driver {
 		s.command.Probes = workload.NewProbes(s.opt.PodProbes, s.opt.PodIP, s.candidate.Leadership, s.command.Live)
 	}
 	files := &podinfo.Watch{Dir: s.opt.PodinfoDir, Log: s.log}
-	cfg := standing.Config{
+	cfg := succession.Config{
 		Candidate: s.candidate, Lock: s.opt.Lease.Lock, Locker: s.locker, Priority: s.opt.Priority,
 		Grace: s.opt.GracePeriod, Injected: s.opt.Injected, Probe: s.opt.AppProbe, Required: s.app,
 		Command: s.command.Probes,
@@ -52,17 +52,17 @@ func (s *sidecar) newStanding() *standing.Driver {
 	if cfg.Probe != nil && cfg.Probe.URL != "" {
 		cfg.Check = s.opt.AppTarget.Check
 	}
-	return standing.New(cfg)
+	return succession.New(cfg)
 }
 
 // relief returns the settings for relieving a holder. It returns nil if the controller does not
 // know this Pod, because the controller could then report the Pod as gone. The certificates of the
 // API server's authority identify the cluster.
-func (s *sidecar) relief() *standing.Relief {
+func (s *sidecar) relief() *succession.Relief {
 	if !s.opt.Injected || s.kubernetes == nil {
 		return nil
 	}
-	return &standing.Relief{Stays: s.opt.RestartsApp, Cluster: func() []byte {
+	return &succession.Relief{Stays: s.opt.RestartsApp, Cluster: func() []byte {
 		authority, _ := os.ReadFile(apiserver.AuthorityFile(s.opt.ServiceAccountDir)) // its client reports an error
 		return authority
 	}}

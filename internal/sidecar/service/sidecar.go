@@ -21,7 +21,7 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/forwarding"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
-	"github.com/podlease/podlease/internal/sidecar/standing"
+	"github.com/podlease/podlease/internal/sidecar/succession"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -39,7 +39,7 @@ type sidecar struct {
 	kubernetes *kubernetes       // nil if the role is not published
 	locker     *redlock.Locker
 	candidate  *election.Candidate
-	standing   *standing.Driver      // nil if there are neither annotations nor probes
+	standing   *succession.Driver    // nil if there are neither annotations nor probes
 	forwarder  *forwarding.Forwarder // nil without --forward
 
 	status, control, forwarderSocket net.Listener

@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/podlease/podlease/internal/controller/podplan"
-	"github.com/podlease/podlease/internal/controller/review"
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/admission/podplan"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -64,8 +64,8 @@ var _ = DescribeTable("The review names a LimitRange exactly if the API server r
 		Expect(objects.Create(ctx, limits.DeepCopy())).To(Succeed()) // the review gets it as a manifest has it
 
 		d := &appsv1.Deployment{ObjectMeta: in(ns, "web"), Spec: appsv1.DeploymentSpec{Template: template}}
-		w, _ := review.AsWorkload(d)
-		findings := review.CheckOffline(w, review.Cluster{LimitRanges: []*corev1.LimitRange{limits}}).Findings
+		w, _ := advice.AsWorkload(d)
+		findings := advice.CheckOffline(w, advice.Cluster{LimitRanges: []*corev1.LimitRange{limits}}).Findings
 		named := slices.ContainsFunc(findings, func(f podplan.Finding) bool { return f.Kind == podplan.SizeRefused })
 		Expect(named).To(Equal(isRefused), "%q", findings)
 

@@ -1,0 +1,38 @@
+package advice
+
+import (
+	"fmt"
+
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+)
+
+func (w Workload) autoscalers(c Cluster) (out []podplan.Finding) {
+	for _, a := range within(w.Namespace, c.Autoscalers) {
+		out = append(out, w.autoscaled(a)...)
+	}
+	return out
+}
+
+// autoscaled checks an autoscaler, if it is the workload's. The utilization of a whole Pod includes
+// the requests of the idle sidecar, so a saturated app can stay below the target.
+func (w Workload) autoscaled(a *autoscalingv2.HorizontalPodAutoscaler) []podplan.Finding {
+	if ref := a.Spec.ScaleTargetRef; ref.Kind != w.Kind || ref.Name != w.Name {
+		return nil
+	}
+	if w.Standbys() > 0 {
+		return w.scaledBy("the autoscaler " + a.Name)
+	}
+	if replicas(a.Spec.MinReplicas) >= a.Spec.MaxReplicas {
+		return nil
+	}
+	for _, m := range a.Spec.Metrics {
+		if m.Resource != nil && m.Resource.Target.Type == autoscalingv2.UtilizationMetricType {
+			return podplan.Found(podplan.SidecarCounts,
+				fmt.Sprintf("use a metric of the type ContainerResource for container %q", w.AppName()),
+				"the autoscaler %s counts the sidecar's %s too, so it scales late or never", a.Name, m.Resource.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+package advice
+
+import "github.com/podlease/podlease/internal/admission/podplan"
+
+// canary finds a rollout that the user stops after some Pods. The trial makes the first new Pod
+// active, so that Pod does not get a share of the work, but all of it.
+func (w Workload) canary() []podplan.Finding {
+	if !w.Exec {
+		return nil
+	}
+	const remedy = "to try a revision on a part of the work, give it a workload and a lock of its own"
+	const effect = "the first Pod of a new revision becomes active for its trial, and then does all the work"
+	if w.deployment != nil && w.deployment.Paused && w.replicas > 0 {
+		return podplan.Found(podplan.CanaryTakesAll, remedy, "a paused rollout is no canary: %s", effect)
+	}
+	if w.statefulSet == nil || w.statefulSet.UpdateStrategy.RollingUpdate == nil {
+		return nil
+	}
+	partition := w.statefulSet.UpdateStrategy.RollingUpdate.Partition
+	if partition == nil || *partition == 0 || *partition >= w.replicas {
+		return nil
+	}
+	return podplan.Found(podplan.CanaryTakesAll, remedy, "partition: %d makes no canary: %s", *partition, effect)
+}

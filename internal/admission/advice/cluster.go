@@ -1,0 +1,64 @@
+package advice
+
+import (
+	"cmp"
+
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// Cluster has what the checks know about the cluster of a workload. Each caller adds the objects
+// that it may read, and the checks are silent about the others. Objects may be from any namespace.
+type Cluster struct {
+	// Minor is the minor version of Kubernetes, such as 30, or 0 if it is unknown.
+	Minor int
+	// RoleLabel is the key of the role label; empty means the default.
+	RoleLabel string
+	// Defaults are the installation's values of annotations, as far as [CheckOffline] knows them.
+	Defaults map[string]string
+
+	// The webhook reads only Services, if [Workload.NeedsServices], and claims.
+	Services    []*corev1.Service
+	Claims      []*corev1.PersistentVolumeClaim
+	Policies    []*networkingv1.NetworkPolicy
+	LimitRanges []*corev1.LimitRange
+	Quotas      []*corev1.ResourceQuota
+	Autoscalers []*autoscalingv2.HorizontalPodAutoscaler
+}
+
+// ClusterOf sorts objects by their kind, and omits those that no check reads.
+func ClusterOf(objects []metav1.Object) (c Cluster) {
+	for _, object := range objects {
+		switch o := object.(type) {
+		case *corev1.Service:
+			c.Services = append(c.Services, o)
+		case *corev1.PersistentVolumeClaim:
+			c.Claims = append(c.Claims, o)
+		case *networkingv1.NetworkPolicy:
+			c.Policies = append(c.Policies, o)
+		case *corev1.LimitRange:
+			c.LimitRanges = append(c.LimitRanges, o)
+		case *corev1.ResourceQuota:
+			c.Quotas = append(c.Quotas, o)
+		case *autoscalingv2.HorizontalPodAutoscaler:
+			c.Autoscalers = append(c.Autoscalers, o)
+		}
+	}
+	return c
+}
+
+func (c Cluster) roleLabel() string { return cmp.Or(c.RoleLabel, annotations.Role) }
+
+// within returns the objects of a namespace. That includes those of a manifest that names none.
+func within[T metav1.Object](namespace string, objects []T) (found []T) {
+	for _, o := range objects {
+		if cmp.Or(o.GetNamespace(), namespace) == namespace {
+			found = append(found, o)
+		}
+	}
+	return found
+}

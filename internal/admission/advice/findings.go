@@ -1,0 +1,147 @@
+package advice
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// Findings checks a workload. It needs no settings of the installation.
+func (w Workload) Findings(c Cluster) []podplan.Finding {
+	if !w.WantsSidecar() {
+		return w.misplaced()
+	}
+	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),
+		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c), w.longStop(), w.forwarding(c), w.loadBalancers(c),
+		w.lostCapabilities(), w.unusedStandbys(), w.canary(), w.autoscalers(c), c.PodFindings(w.Outline))
+}
+
+// PodFindings are those [Workload.Findings] that need only a Pod. A running Pod can have more of
+// them than its template, because other webhooks add containers.
+func (c Cluster) PodFindings(o podplan.Outline) []podplan.Finding {
+	return slices.Concat(c.policyFindings(o), helpersOfRun(o))
+}
+
+// misplaced finds settings outside the Pod template, which have no effect (istio/istio#3664). It
+// accepts a setting that the template has too, because many charts annotate both.
+func (w Workload) misplaced() []podplan.Finding {
+	var keys []string
+	for _, k := range podsettings.Keys() {
+		differs := func(outside map[string]string) bool {
+			v, set := outside[k.Name]
+			inTemplate := v == w.Template.Annotations[k.Name] || v == w.Template.Labels[k.Name]
+			return set && !inTemplate
+		}
+		if k.Author != podsettings.Podlease && slices.ContainsFunc(w.outside, differs) {
+			keys = append(keys, k.Name)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return podplan.Found(podplan.MisplacedSetting, fmt.Sprintf("put it under %s.metadata.annotations", w.Path),
+		"%s has no effect on the %s itself", strings.Join(keys, ", "), w.Kind)
+}
+
+func (w Workload) selectorHasRole(c Cluster) []podplan.Finding {
+	if w.Selector == nil || w.Selector.MatchLabels[c.roleLabel()] == "" {
+		return nil
+	}
+	return podplan.Found(podplan.SelectorHasRole, "remove the label from spec.selector",
+		"spec.selector uses %s, which changes when a Pod becomes active, so the %s would lose its Pods",
+		c.roleLabel(), w.Kind)
+}
+
+// reachesStandbys finds Services that send connections to standbys on which no command runs. It
+// ignores headless Services, which give each Pod a name, and a metrics port beside the forwarder,
+// whose Service must select all Pods.
+func (w Workload) reachesStandbys(c Cluster) []podplan.Finding {
+	if !w.standbysAreReadyAndIdle() {
+		return nil
+	}
+	var out []podplan.Finding
+	for _, s := range c.Services {
+		direct := func(p corev1.ServicePort) bool {
+			if !w.mayReachApp(p) || w.isForwarded(s, p) {
+				return false
+			}
+			metricsBesideForwarder := w.Forwards() && w.isForMetrics(s, p)
+			return !metricsBesideForwarder
+		}
+		if w.selectedBy(s, c) && s.Spec.Selector[c.roleLabel()] == "" && s.Spec.ClusterIP != corev1.ClusterIPNone &&
+			slices.ContainsFunc(s.Spec.Ports, direct) {
+			out = append(out, w.standbysRefuse("Service "+s.Name, c)...)
+		}
+	}
+	return out
+}
+
+func (w Workload) standbysRefuse(service string, c Cluster) []podplan.Finding {
+	return podplan.Found(podplan.ReachesStandbys,
+		fmt.Sprintf("its selector needs %s: %s", c.roleLabel(), annotations.RoleActive),
+		"with %s, standbys are Ready but refuse the connections of %s", w.Setting(annotations.OnLoss), service)
+}
+
+// serviceHints says what the workload's Services need, for a caller that cannot see them. At the
+// first apply, they often do not exist yet.
+func (w Workload) serviceHints(c Cluster) []podplan.Finding {
+	if w.Forwards() {
+		return w.forwardHints(c)
+	}
+	if !w.standbysAreReadyAndIdle() || !w.Listens() {
+		return nil
+	}
+	return w.standbysRefuse("any Service that selects all Pods", c)
+}
+
+// Listens reports whether the app has a port.
+func (w Workload) Listens() bool {
+	c := w.App
+	return c != nil && (len(c.Ports) > 0 || c.ReadinessProbe != nil && c.ReadinessProbe.Exec == nil)
+}
+
+func (w Workload) standbysAreReadyAndIdle() bool { return w.jobSpec == nil && w.Exec && !w.Gated }
+
+// selectedBy reports whether the Service selects the workload's active Pod.
+func (w Workload) selectedBy(s *corev1.Service, c Cluster) bool { return c.selects(s, w.Pod) }
+
+// selects reports whether the Service selects the Pod while it is active.
+func (c Cluster) selects(s *corev1.Service, pod *corev1.Pod) bool {
+	active := labels.Merge(pod.Labels, labels.Set{c.roleLabel(): annotations.RoleActive})
+	return s.Namespace == pod.Namespace && len(s.Spec.Selector) > 0 &&
+		labels.SelectorFromSet(s.Spec.Selector).Matches(active)
+}
+
+// mayReachApp reports false for a port of the sidecar or of another container, such as for metrics.
+func (w Workload) mayReachApp(port corev1.ServicePort) bool {
+	if port.TargetPort == (intstr.IntOrString{}) { // a manifest may omit it
+		port.TargetPort = intstr.FromInt32(port.Port)
+	}
+	target := port.TargetPort.String()
+	if target == podview.PortName || target == podsettings.ValueIn(w.Template.Annotations, annotations.HTTPPort) {
+		return false
+	}
+	return w.App != nil && !slices.ContainsFunc(w.Template.Spec.Containers, func(c corev1.Container) bool {
+		return c.Name != w.App.Name && slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool {
+			return p.Name == target || p.ContainerPort == port.TargetPort.IntVal
+		})
+	})
+}
+
+// unstableLock finds a workload that a program may create anew for each revision or run.
+func (w Workload) unstableLock() []podplan.Finding {
+	hasStableLock := w.Template.Annotations[annotations.Lock] != "" || w.request().CronJob != ""
+	if !w.generated || hasStableLock {
+		return nil
+	}
+	return podplan.UnstableLockName(w.Kind + " " + w.Name)
+}

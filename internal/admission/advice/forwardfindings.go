@@ -1,0 +1,178 @@
+package advice
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/forwarder/spec"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// minForwardGrace is the number of seconds in which a deleted Pod usually hands over, and a Service
+// drops it.
+const minForwardGrace = 10
+
+// forwarding finds settings with which clients notice a hand-over in spite of the forwarder.
+func (w Workload) forwarding(c Cluster) []podplan.Finding {
+	if !w.Forwards() {
+		return nil
+	}
+	return slices.Concat(w.bypasses(c), w.otherPorts(c), w.hiddenStandbys(c), w.unreadyClients(c), w.shortGrace(),
+		w.forwardedMetrics(c))
+}
+
+// Services returns those Services of the cluster that select the workload's active Pod.
+func (w Workload) Services(c Cluster) []*corev1.Service { return c.servicesOf(w.Pod) }
+
+func isHeadless(s *corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
+
+// isForwarded reports whether a Service's port leads to a forwarded port, by either number.
+func (w Workload) isForwarded(s *corev1.Service, port corev1.ServicePort) bool {
+	target := targetOf(w.Outline, s, port)
+	return slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return target == r.Listen || target == r.App })
+}
+
+// bypasses finds Services that lead to the app's number of a forwarded port, unless the standbys
+// answer there. It accepts a headless Service beside one that uses the forwarder, because a
+// StatefulSet needs it for the Pods' names, and one that selects the role.
+func (w Workload) bypasses(c Cluster) (out []podplan.Finding) {
+	services := w.Services(c)
+	for _, r := range w.Routes {
+		served := slices.ContainsFunc(services, func(s *corev1.Service) bool { return leadsTo(w.Outline, s, r.Listen) })
+		for _, s := range services {
+			accepted := isHeadless(s) && (served || s.Spec.Selector[c.roleLabel()] != "")
+			if r.Sharing != podplan.Shared && leadsTo(w.Outline, s, r.App) && !accepted {
+				out = append(out, bypass(r, s)...)
+			}
+		}
+	}
+	return out
+}
+
+func bypass(r podplan.Route, s *corev1.Service) []podplan.Finding {
+	remedy := fmt.Sprintf("set its targetPort to %q, or to %d when all Pods have the forwarder", r.Name, r.Listen)
+	if isHeadless(s) {
+		remedy = fmt.Sprintf("it is headless, so give clients a Service with a cluster IP and targetPort %q", r.Name)
+	}
+	why := ""
+	switch r.Sharing {
+	case podplan.SharedIfAllowed:
+		return podplan.Found(podplan.BypassesForwarder, lowPortRemedy(r),
+			"Service %s leads to port %d, at which some container runtimes let no standby's forwarder listen", s.Name, r.App)
+	case podplan.CalledByKubelet:
+		why = ", and standbys cannot answer there while an httpGet hook or a probe of the kubelet calls it"
+	case podplan.KeptByApp, podplan.Shared:
+	}
+	return podplan.Found(podplan.BypassesForwarder, remedy,
+		"Service %s bypasses the forwarder, because it leads to the app's port %d%s", s.Name, r.App, why)
+}
+
+func lowPortRemedy(r podplan.Route) string {
+	return fmt.Sprintf(`set the sysctl %s to "%d" in the Pod's securityContext, or use targetPort %q`,
+		spec.LowPortSysctl, r.App, r.Name)
+}
+
+// otherPorts finds ports that reach the standbys' apps, in a Service that relies on the forwarder.
+// That is right for metrics. Under on-loss: exec, reachesStandbys reports these ports.
+func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
+	for _, s := range w.Services(c) {
+		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
+		if isHeadless(s) || w.standbysAreReadyAndIdle() || !slices.ContainsFunc(s.Spec.Ports, forwarded) {
+			continue
+		}
+		for _, p := range s.Spec.Ports {
+			accepted := forwarded(p) || p.TargetPort.StrVal == podview.PortName || w.isForMetrics(s, p)
+			if !accepted {
+				out = append(out, podplan.Found(podplan.PortNotForwarded,
+					fmt.Sprintf("add it to %s, or move it to a Service that selects %s: %s",
+						annotations.Forward, c.roleLabel(), annotations.RoleActive),
+					"port %d of Service %s is not forwarded, so it reaches standbys if the Service selects all Pods",
+					p.Port, s.Name)...)
+			}
+		}
+	}
+	return out
+}
+
+// forwardHints says what the forwarder needs from objects that the review cannot see, such as
+// NetworkPolicies and future Services.
+func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
+	hasService, needed := len(w.Services(c)) > 0, c.NeededPorts(w.Outline)
+	for _, r := range w.Routes {
+		var forClients []string
+		for _, port := range needed {
+			if port.Route.Name == r.Name && !port.Peer {
+				forClients = append(forClients, strconv.Itoa(int(port.Number)))
+			}
+		}
+		out = append(out, podplan.Found(podplan.ForwarderPorts,
+			fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %s, and the %s's own Pods at %d; "+
+				"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
+				strings.Join(forClients, " and "), w.Kind, r.Peer),
+			"the name %q now means the forwarder's port %d", r.Name, r.Listen)...)
+		if hasService || r.Sharing == podplan.Shared {
+			continue
+		}
+		remedy, may := fmt.Sprintf("use targetPort %q or %d", r.Name, r.Listen), "would"
+		if r.Sharing == podplan.SharedIfAllowed {
+			remedy, may = lowPortRemedy(r), "may"
+		}
+		out = append(out, podplan.Found(podplan.BypassesForwarder, remedy,
+			"podlease sees no Service of this %s yet, and one with targetPort %d %s bypass the forwarder",
+			w.Kind, r.App, may)...)
+	}
+	return out
+}
+
+// hiddenStandbys finds settings that keep clients from the standbys' forwarders. The rollout that
+// adds the forwarder still needs these settings.
+func (w Workload) hiddenStandbys(c Cluster) (out []podplan.Finding) {
+	const when, effect = "when all Pods have the forwarder, ", ", so connections still fail in a hand-over"
+	if readiness := w.Template.Annotations[annotations.Readiness]; w.Gated {
+		out = podplan.Found(podplan.ForwarderGap, when+"remove that annotation",
+			"with %s: %q, a Service reaches only the active Pod"+effect, annotations.Readiness, readiness)
+	}
+	for _, s := range w.Services(c) {
+		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
+		if s.Spec.Selector[c.roleLabel()] != "" && !isHeadless(s) && slices.ContainsFunc(s.Spec.Ports, forwarded) {
+			out = append(out, podplan.Found(podplan.ForwarderGap, when+"remove "+c.roleLabel()+" from the selector",
+				"Service %s selects only the active Pod"+effect, s.Name)...)
+		}
+	}
+	return out
+}
+
+// unreadyClients finds a Service that reaches an unready app on purpose. Such an app may become ready
+// only through a request, but the forwarder passes none before the app is ready.
+func (w Workload) unreadyClients(c Cluster) (out []podplan.Finding) {
+	health := cmp.Or(w.Template.Annotations[annotations.AppHealth], annotations.Auto)
+	if health != annotations.Auto || w.App == nil || w.App.ReadinessProbe == nil {
+		return nil
+	}
+	for _, s := range w.Services(c) {
+		forwarded := func(r podplan.Route) bool { return leadsTo(w.Outline, s, r.Listen) }
+		if s.Spec.PublishNotReadyAddresses && slices.ContainsFunc(w.Routes, forwarded) {
+			out = append(out, podplan.Found(podplan.WaitsForProbe,
+				fmt.Sprintf("if the app needs a request to become ready, set %s: %q", annotations.AppHealth, annotations.Off),
+				"Service %s has publishNotReadyAddresses, but its clients wait until the app passes its readiness probe",
+				s.Name)...)
+		}
+	}
+	return out
+}
+
+func (w Workload) shortGrace() []podplan.Finding {
+	grace := w.Template.Spec.TerminationGracePeriodSeconds
+	if grace == nil || *grace >= minForwardGrace {
+		return nil
+	}
+	return podplan.Found(podplan.ForwarderGap, fmt.Sprintf("set it to at least %d", minForwardGrace),
+		"with terminationGracePeriodSeconds: %d, a deleted Pod may end while it still gets connections", *grace)
+}

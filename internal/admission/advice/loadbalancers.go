@@ -1,0 +1,117 @@
+package advice
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// loadBalancers finds cloud load balancers that depend on what podlease changes in a Pod.
+// It knows a load balancer only by the annotations of its Service.
+func (w Workload) loadBalancers(c Cluster) (out []podplan.Finding) {
+	for _, s := range w.Services(c) {
+		out = slices.Concat(out, w.lostHealthPath(s), w.namedHealthPort(s), w.ignoredReadiness(s, c))
+	}
+	return out
+}
+
+// IgnoresReadiness reports whether the Service's load balancer also gets the standbys that a value of
+// podlease.io/readiness keeps unready. A network endpoint group of GKE has each Pod that is not being
+// deleted. With IP targets, AWS asks only whether the containers are ready.
+func IgnoresReadiness(s *corev1.Service, readiness string) bool {
+	const aws = "service.beta.kubernetes.io/aws-load-balancer-"
+	set := s.Annotations
+	var neg struct {
+		Exposed map[string]struct{} `json:"exposed_ports"`
+	}
+	gke := set["cloud.google.com/neg-status"] != "" ||
+		json.Unmarshal([]byte(set["cloud.google.com/neg"]), &neg) == nil && len(neg.Exposed) > 0
+	ipTargets := set[aws+"nlb-target-type"] == "ip" || set[aws+"type"] == "nlb-ip" ||
+		set["alb.ingress.kubernetes.io/target-type"] == "ip"
+	return gke || ipTargets && readiness == annotations.ReadinessGate
+}
+
+// ignoredReadiness finds a load balancer that also sends clients to unready standbys. That is no
+// problem with the forwarder, with which each standby can take clients.
+func (w Workload) ignoredReadiness(s *corev1.Service, c Cluster) []podplan.Finding {
+	harmless := w.Forwards() || s.Spec.Selector[c.roleLabel()] != ""
+	if !w.gated() || harmless || !IgnoresReadiness(s, w.Pod.Annotations[annotations.Readiness]) {
+		return nil
+	}
+	return podplan.Found(podplan.ReadinessIgnored,
+		fmt.Sprintf("its selector needs %s: %s", c.roleLabel(), annotations.RoleActive),
+		"with %s, the cloud load balancer of Service %s also gets the standbys, although they are not Ready",
+		w.Setting(annotations.Readiness), s.Name)
+}
+
+// lostHealthPath finds a Service whose Ingress on GKE copies the path of a readiness probe. GKE does
+// that only for an HTTP probe at the Service's target port, and otherwise requests "/".
+func (w Workload) lostHealthPath(s *corev1.Service) []podplan.Finding {
+	if !copiesProbes(s) {
+		return nil
+	}
+	for n := range w.Pod.Spec.Containers {
+		c := &w.Pod.Spec.Containers[n]
+		if p := c.ReadinessProbe; p != nil && p.HTTPGet != nil && p.HTTPGet.Path != "" && p.HTTPGet.Path != "/" &&
+			w.hidesProbe(c, s) {
+			return podplan.Found(podplan.HealthCheckLost,
+				fmt.Sprintf("give the Service a BackendConfig with healthCheck.requestPath %q", p.HTTPGet.Path),
+				`GKE cannot read the readiness probe of container %q, so a new Ingress for Service %s checks "/"`,
+				c.Name, s.Name)
+		}
+	}
+	return nil
+}
+
+// copiesProbes reports whether the Service is behind an Ingress of GKE, and has no BackendConfig.
+func copiesProbes(s *corev1.Service) bool {
+	var neg struct {
+		Ingress bool `json:"ingress"`
+	}
+	return json.Unmarshal([]byte(s.Annotations["cloud.google.com/neg"]), &neg) == nil && neg.Ingress &&
+		s.Annotations["cloud.google.com/neg-status"] != "" &&
+		s.Annotations["cloud.google.com/backend-config"]+s.Annotations["beta.cloud.google.com/backend-config"] == ""
+}
+
+// hidesProbe reports whether the container's HTTP readiness probe checks a port of the Service, and
+// whether podlease then separates the two, or turns the probe into a command.
+func (w Workload) hidesProbe(c *corev1.Container, s *corev1.Service) bool {
+	target := c.ReadinessProbe.HTTPGet.Port
+	port := target.IntVal
+	if _, named := podplan.NamedPort(w.Pod, target.StrVal); target.Type == intstr.String && named != nil {
+		port = named.ContainerPort
+	}
+	return w.Exec && c == w.App && leadsTo(w.Outline, s, port) ||
+		slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return r.App == port && leadsTo(w.Outline, s, r.Listen) })
+}
+
+// namedHealthPort finds a health check that the AWS Load Balancer Controller refuses for IP targets:
+// one at the name of a Service's port, if that port has a name as its targetPort.
+func (w Workload) namedHealthPort(s *corev1.Service) (out []podplan.Finding) {
+	for _, key := range []string{
+		"alb.ingress.kubernetes.io/healthcheck-port", "service.beta.kubernetes.io/aws-load-balancer-healthcheck-port",
+	} {
+		name := s.Annotations[key]
+		if name != "" && slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool {
+			return p.Name == name && w.isForwarded(s, p) && (p.TargetPort.Type == intstr.String || w.bypassesAt(s, p))
+		}) {
+			out = append(out, podplan.Found(podplan.HealthCheckLost, fmt.Sprintf(`set %s to "traffic-port"`, key),
+				"AWS refuses the health check of Service %s at the name %q beside a named targetPort", s.Name, name)...)
+		}
+	}
+	return out
+}
+
+// bypassesAt reports whether a Service's port leads to a forwarded port of the app itself. Another
+// finding asks for a named targetPort there.
+func (w Workload) bypassesAt(s *corev1.Service, port corev1.ServicePort) bool {
+	return slices.ContainsFunc(w.Routes, func(r podplan.Route) bool {
+		return r.Sharing != podplan.Shared && targetOf(w.Outline, s, port) == r.App
+	})
+}

@@ -1,0 +1,183 @@
+package advice
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// Part is something that each standby has too, and that podlease does not know to be harmless.
+type Part struct {
+	// Name is unique in its Pod, such as volume/data.
+	Name string
+	Harm Harm
+	// Effect says what would happen.
+	Effect string
+}
+
+// Harm is the kind of trouble that a part can make.
+type Harm int
+
+// The kinds of harm.
+const (
+	ActsBeside    Harm = iota + 1 // the part works beside the active app
+	OtherData                     // each Pod has its own data
+	OfTheMachine                  // each machine has its own
+	MayNotMount                   // a second Pod may not start
+	NeedsAffinity                 // a second Pod starts only on the same machine
+	OnlyOnePod                    // a second Pod never starts
+)
+
+func part(name string, harm Harm, format string, args ...any) []Part {
+	return []Part{{name, harm, fmt.Sprintf(format, args...)}}
+}
+
+// Parts lists what a standby has beside the app's command, which is all that podlease stops. It omits
+// only the parts that it knows to be harmless. Without its claim, a volume is not among those.
+func (w Workload) Parts(claims []*corev1.PersistentVolumeClaim) (parts []Part) {
+	spec := w.Pod.Spec
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+		if !podview.IsAdded(c) {
+			parts = slices.Concat(parts, w.containerParts(c), w.machineParts(c))
+		}
+	}
+	for _, v := range spec.Volumes {
+		parts = append(parts, w.volumePart(v, claims)...)
+	}
+	if w.statefulSet != nil {
+		for _, claim := range w.statefulSet.VolumeClaimTemplates {
+			parts = append(parts, ownVolume(claim.Name)...)
+		}
+	}
+	parts = append(parts, w.podParts()...)
+	slices.SortStableFunc(parts, func(a, b Part) int { return strings.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(parts, func(a, b Part) bool { return a.Name == b.Name })
+}
+
+// StandsBy reports whether a Pod of the workload waits without its app, even if only in a rollout.
+func (w Workload) StandsBy() bool {
+	second := w.replicas > 1 || w.Kind == "DaemonSet" || w.replicas == 1 && w.deployment != nil && w.unavailable() == 0
+	return w.Exec && w.Mode != annotations.ModeCron && second
+}
+
+// PartFindings reports the parts of a workload that has standbys, even if only in a rollout.
+func (w Workload) PartFindings(claims []*corev1.PersistentVolumeClaim) (out []podplan.Finding) {
+	if !w.StandsBy() {
+		return nil
+	}
+	for _, p := range w.Parts(claims) {
+		out = append(out, podplan.Found(podplan.PartInStandby, "if that does harm, use one replica without a rolling update",
+			"%s: %s", p.Name, p.Effect)...)
+	}
+	return out
+}
+
+// proxies are the names of well-known containers that only pass on connections, or prepare that.
+var proxies = []string{
+	"istio-proxy", "istio-init", "istio-validation", "linkerd-proxy", "linkerd-init", "kube-rbac-proxy",
+}
+
+func (w Workload) containerParts(c corev1.Container) (parts []Part) {
+	name, isInit := "container/"+c.Name, podview.Named(w.Pod.Spec.InitContainers, c.Name) != nil
+	switch {
+	case slices.Contains(proxies, c.Name) && c.Name != w.AppName():
+		return nil
+	case isInit && !podview.IsNativeSidecar(&c):
+		return part(name, ActsBeside, "each new Pod runs this init container while the active app works, "+
+			"so a migration would change live data")
+	case c.Name != w.AppName():
+		return part(name, ActsBeside, "this container also runs in each standby, because podlease stops only %q", w.AppName())
+	case c.Lifecycle == nil:
+		return nil
+	}
+	if acts(c.Lifecycle.PostStart) {
+		parts = part("hook/postStart", ActsBeside, "each new standby runs this hook while the active app works")
+	}
+	if acts(c.Lifecycle.PreStop) {
+		parts = append(parts,
+			part("hook/preStop", ActsBeside, "a deleted standby runs this hook while the active app works")...)
+	}
+	return parts
+}
+
+// acts reports whether a hook exists, and does more than sleep.
+func acts(hook *corev1.LifecycleHandler) bool {
+	if hook == nil || hook.Exec == nil {
+		return hook != nil && hook.Sleep == nil
+	}
+	words := strings.Fields(strings.Join(hook.Exec.Command, " "))
+	if len(words) > 2 && words[1] == "-c" {
+		words = words[2:]
+	}
+	return len(words) != 2 || path.Base(words[0]) != "sleep"
+}
+
+// machineParts finds what a container takes from its machine.
+func (w Workload) machineParts(c corev1.Container) (parts []Part) {
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(c.Resources.Limits)),
+		slices.Collect(maps.Keys(c.Resources.Requests))) {
+		if strings.Contains(string(name), "/") { // an extended resource
+			parts = append(parts, device(string(name))...)
+		}
+	}
+	if s := c.SecurityContext; s != nil && s.Privileged != nil && *s.Privileged && !slices.Contains(proxies, c.Name) {
+		parts = append(parts, hostAccess()...)
+	}
+	for _, port := range c.Ports {
+		name := fmt.Sprint("hostPort/", port.HostPort)
+		switch {
+		case port.HostPort == 0:
+		case w.OnOneMachine():
+			parts = append(parts, part(name, OnlyOnePod, "the Pods share a machine, so a standby would stay Pending")...)
+		default:
+			parts = append(parts, part(name, OfTheMachine, "a standby needs another machine, and takes over at that "+
+				"machine's address")...)
+		}
+	}
+	return parts
+}
+
+func device(name string) []Part {
+	return part("device/"+name, OfTheMachine, "each standby holds a device without using it, or stays Pending")
+}
+
+func hostAccess() []Part {
+	return part("device/host", OfTheMachine, "the Pod can use the devices or processes of its machine, "+
+		"and a standby elsewhere takes over with others")
+}
+
+// addressKeys are the annotations with which network plugins give a Pod an address of its choice.
+var addressKeys = []string{
+	"k8s.v1.cni.cncf.io/networks", "v1.multus-cni.io/default-network", "cni.projectcalico.org/ipAddrs",
+	"cni.projectcalico.org/ipAddrsNoIpam", "cni.projectcalico.org/floatingIPs", "cni.projectcalico.org/hwAddr",
+	"ovn.kubernetes.io/ip_address", "ovn.kubernetes.io/mac_address",
+}
+
+func (w Workload) podParts() (parts []Part) {
+	spec := w.Pod.Spec
+	for _, claim := range spec.ResourceClaims {
+		parts = append(parts, device(claim.Name)...)
+	}
+	if spec.HostPID || spec.HostIPC {
+		parts = append(parts, hostAccess()...)
+	}
+	for _, key := range addressKeys {
+		if w.Pod.Annotations[key] != "" {
+			parts = append(parts, part("address/"+path.Base(key), ActsBeside,
+				"with %s, a standby may get the active Pod's address, or take over at another one", key)...)
+		}
+	}
+	if spec.Hostname != "" && spec.Subdomain != "" {
+		parts = append(parts, part("address/hostname", ActsBeside,
+			"the name %s.%s also leads to each standby", spec.Hostname, spec.Subdomain)...)
+	}
+	return parts
+}

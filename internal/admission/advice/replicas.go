@@ -1,0 +1,143 @@
+package advice
+
+import (
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// Write is the creation or an update of a workload.
+type Write struct {
+	// Stored is the workload before an update. It is the zero value for a new workload.
+	Stored Workload
+	// Written is the workload as its user has sent it.
+	Written Workload
+	// Pods are the unfinished Pods that the workload's selector matches. Only their metadata counts, and
+	// only if the count grows.
+	Pods []corev1.Pod
+}
+
+// Replicas returns spec.replicas, or 0 for a kind without that field.
+func (w Workload) Replicas() int32 { return w.replicas }
+
+// Decide returns the count that podlease.io/standbys gives the workload. The chart repeats for the
+// API server which writes can change their count, in _standbys.tpl.
+func (u Write) Decide() (int32, []podplan.Finding) {
+	stored, written := u.Stored, u.Written
+	wanted := 1 + written.Standbys()
+	switch {
+	case written.replicas != 1 && !u.leavesRaisedCount():
+		return written.replicas, nil
+	case wanted < written.replicas:
+		return wanted, podplan.Found(podplan.StandbysRemoved, "for another count, set replicas in a second apply",
+			"podlease lowers replicas from %d to %d, because %s no longer applies to the other Pods",
+			written.replicas, wanted, annotations.Standbys)
+	}
+
+	// A count that the workload already has adds no Pod, so a standby stays through each rollout.
+	kept := int32(1)
+	if stored.stopsStandbys() {
+		kept = max(stored.replicas, 1)
+	}
+	if wanted <= kept {
+		return wanted, nil
+	}
+	if why := u.whyNoStandby(); why != "" {
+		return kept, podplan.Found(podplan.StandbyMissing,
+			fmt.Sprintf("add the mode first, and %s in a second apply, or %s", annotations.Standbys, written.writeAgain()),
+			"%s adds no Pod yet, because %s, so the app could run twice", annotations.Standbys, why)
+	}
+	return wanted, nil
+}
+
+// leavesRaisedCount reports whether the write changes the standbys, and leaves the count of the
+// earlier ones. A chart without replicas does so, and kubectl rollout undo.
+func (u Write) leavesRaisedCount() bool {
+	before := u.Stored.Standbys()
+	return before > 0 && before != u.Written.Standbys() &&
+		u.Stored.replicas == 1+before && u.Written.replicas == 1+before
+}
+
+// whyNoStandby says why one more Pod could run the app beside another, or returns an empty string.
+// If an update changes the template and the count, Kubernetes first scales the old Pods.
+func (u Write) whyNoStandby() string {
+	stored := u.Stored
+	switch {
+	case u.hasOldPod():
+		return "a Pod runs its app without podlease"
+	case stored.object == nil:
+		return ""
+	case stored.replicas == 0 && u.Written.holdsBackTemplate():
+		return "a paused rollout or a partition starts Pods from the old template"
+	case stored.replicas > 0 && !stored.stopsStandbys():
+		return "the Pods of today do not wait for the lease"
+	case !stored.rolledOut():
+		return "the last rollout has not finished"
+	}
+	return ""
+}
+
+// Grows reports whether a count is above that of the stored workload. Only then a decision needs Pods.
+func (u Write) Grows(replicas int32) bool { return replicas > max(u.Stored.replicas, 1) }
+
+// Findings checks what only the change of a workload shows.
+func (u Write) Findings() (out []podplan.Finding) {
+	stored, written := u.Stored, u.Written
+	oldTemplate := stored.replicas > 0 && written.guardsMoreThan(stored.WantsSidecar(), stored.Exec)
+	if written.WantsSidecar() && u.Grows(written.replicas) && (oldTemplate || u.hasOldPod()) {
+		out = podplan.Found(podplan.OldPodsScaled,
+			"add the mode first, and more replicas in a second apply, when the rollout has finished",
+			"replicas grows to %d while old Pods obey no lease, so Kubernetes may add an old Pod, and the app runs twice",
+			written.replicas)
+	}
+	if written.Standbys() > 0 && stored.Standbys() == 0 { // the webhook sees no autoscaler, so it warns once
+		out = append(out, written.scaledBy("an autoscaler or an operator")...)
+	}
+	return out
+}
+
+// hasOldPod reports whether a Pod runs its app without the guard that the new template has. No
+// template shows such a Pod: it is from an unfinished rollout, has missed the webhook, or is an
+// orphan that a new workload adopts.
+func (u Write) hasOldPod() bool {
+	w := u.Written
+	return slices.ContainsFunc(u.Pods, func(pod corev1.Pod) bool {
+		orphan := podview.Owner(&pod) == nil && pod.GenerateName == w.Name+"-"
+		sidecar := pod.Labels[annotations.Injected] == annotations.True
+		return (orphan || podview.WorkloadName(&pod) == w.Name) && pod.DeletionTimestamp == nil &&
+			w.guardsMoreThan(sidecar, pod.Annotations[annotations.OnLoss] == annotations.OnLossExec)
+	})
+}
+
+// guardsMoreThan reports whether the workload's Pods get a sidecar or podlease exec that another Pod lacks.
+func (w Workload) guardsMoreThan(sidecar, exec bool) bool { return !sidecar || w.Exec && !exec }
+
+// rolledOut reports whether the workload has exactly its replicas, all from its template and Ready.
+func (w Workload) rolledOut() bool {
+	switch o := w.object.(type) {
+	case *appsv1.Deployment:
+		s := o.Status
+		return s.ObservedGeneration >= o.Generation && s.UnavailableReplicas == 0 &&
+			s.Replicas == w.replicas && s.UpdatedReplicas == w.replicas
+	case *appsv1.StatefulSet:
+		s := o.Status
+		return s.ObservedGeneration >= o.Generation && s.ReadyReplicas == w.replicas &&
+			s.Replicas == w.replicas && s.UpdatedReplicas == w.replicas
+	}
+	return false
+}
+
+// holdsBackTemplate reports whether Kubernetes may create Pods from an earlier template.
+func (w Workload) holdsBackTemplate() bool {
+	if w.deployment != nil {
+		return w.deployment.Paused
+	}
+	update := w.statefulSet.UpdateStrategy.RollingUpdate
+	return update != nil && update.Partition != nil && *update.Partition > 0
+}

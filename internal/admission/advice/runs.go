@@ -1,0 +1,47 @@
+package advice
+
+import (
+	"strings"
+
+	batchv1 "k8s.io/api/batch/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// helpersOfRun finds the ordinary containers beside the command of a scheduled run. Such a container
+// often waits for a sign of the command, which a Pod that skips the run never gives.
+func helpersOfRun(o podplan.Outline) []podplan.Finding {
+	var helpers []string
+	for _, c := range o.Pod.Spec.Containers {
+		if c.Name != o.AppName() && !podview.IsAdded(c) {
+			helpers = append(helpers, c.Name)
+		}
+	}
+	if o.Pod.Annotations[annotations.RunID] == "" || len(helpers) == 0 {
+		return nil
+	}
+	return podplan.Found(podplan.RunNeverEnds,
+		"make each helper a native sidecar: move it to initContainers, with restartPolicy: Always",
+		"a Pod skips the command of a run that has succeeded, so its Job never ends if container %s waits for that command",
+		strings.Join(helpers, " or "))
+}
+
+// runHints finds the Job of a scheduled run that judges a deleted Pod only by its exit code. The
+// review cannot know that code.
+func (w Workload) runHints() []podplan.Finding {
+	var setting string
+	switch spec := w.jobSpec; {
+	case spec == nil, w.Pod.Annotations[annotations.RunID] == "":
+		return nil
+	case spec.PodFailurePolicy != nil:
+		setting = "a podFailurePolicy"
+	case spec.PodReplacementPolicy != nil && *spec.PodReplacementPolicy == batchv1.Failed:
+		setting = "podReplacementPolicy: Failed"
+	default:
+		return nil
+	}
+	return podplan.Found(podplan.RunLost, "remove that setting, or let an interrupted command exit with another code",
+		"with %s, an evicted run is lost if its command exits with code 0", setting)
+}

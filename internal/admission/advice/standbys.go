@@ -1,0 +1,80 @@
+package advice
+
+import (
+	"fmt"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+// Standbys returns the value of podlease.io/standbys, or 0 if it has no effect on this workload.
+func (w Workload) Standbys() int32 {
+	if !w.stopsStandbys() || w.unusedStandbys() != nil {
+		return 0
+	}
+	return podsettings.Standbys(w.Template.Annotations)
+}
+
+// stopsStandbys reports whether only the active Pod runs the app's command.
+func (w Workload) stopsStandbys() bool { return w.Exec && w.WantsSidecar() && !w.leftOut }
+
+// InjectedOnlyIf returns the workload for an installation that injects only the Pods of a selector.
+// Each other Pod runs its app without a lease, so it is no standby.
+func (w Workload) InjectedOnlyIf(selector labels.Selector) Workload {
+	w.leftOut = !selector.Matches(labels.Set(w.Template.Labels))
+	return w
+}
+
+// unusedStandbys finds a workload whose count podlease leaves alone, although it asks for standbys.
+func (w Workload) unusedStandbys() []podplan.Finding {
+	if podsettings.Standbys(w.Template.Annotations) == 0 {
+		return nil
+	}
+	if w.deployment == nil && w.statefulSet == nil {
+		return podplan.Found(podplan.StandbysUnused, "remove it", "%s has no effect on a %s", annotations.Standbys, w.Kind)
+	}
+	if owner := metav1.GetControllerOfNoCopy(w.object); owner != nil {
+		return w.scaledBy(fmt.Sprintf("its owner, the %s %s,", owner.Kind, owner.Name))
+	}
+	return nil
+}
+
+func (w Workload) scaledBy(other string) []podplan.Finding {
+	return podplan.Found(podplan.StandbysUnused, "let that program ask for 2 replicas instead",
+		"%s is not for a %s that %s scales", annotations.Standbys, w.Kind, other)
+}
+
+// MissingStandby finds a stored workload that asks for a standby, and has none.
+func (w Workload) MissingStandby() []podplan.Finding {
+	var pods int32
+	switch o := w.object.(type) {
+	case *appsv1.Deployment:
+		pods = o.Status.Replicas
+	case *appsv1.StatefulSet:
+		pods = o.Status.Replicas
+	}
+	switch {
+	case w.Standbys() == 0 || w.replicas == 0:
+	case w.replicas == 1:
+		return podplan.Found(podplan.StandbyMissing, w.writeAgain(),
+			"%s asks for a standby, but replicas is 1, as after kubectl scale, or after one apply with the mode",
+			annotations.Standbys)
+	case pods == 1:
+		return podplan.Found(podplan.StandbyMissing, "read the events of the "+w.Kind,
+			"%s asks for a standby, but Kubernetes has created only one of %d Pods", annotations.Standbys, w.replicas)
+	}
+	return nil
+}
+
+// writeAgain advises an empty patch, which passes the webhook. Helm 3 may send no write without a
+// change, and after kubectl scale, Helm 4 reports a conflict.
+func (w Workload) writeAgain() string {
+	return fmt.Sprintf("when the rollout has finished, run kubectl patch %s/%s --namespace %s --patch '{}'",
+		strings.ToLower(w.Kind), w.Name, w.Namespace)
+}

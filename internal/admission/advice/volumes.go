@@ -1,0 +1,118 @@
+package advice
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+func (w Workload) volumePart(v corev1.Volume, claims []*corev1.PersistentVolumeClaim) []Part {
+	name := "volume/" + v.Name
+	switch {
+	case v.ConfigMap != nil, v.Secret != nil, v.Projected != nil, v.DownwardAPI != nil, v.Image != nil,
+		v.CSI != nil && v.CSI.Driver == "secrets-store.csi.k8s.io",
+		v.NFS != nil, v.CephFS != nil, v.AzureFile != nil:
+		return nil
+	case v.PersistentVolumeClaim != nil:
+		return w.claimPart(name, v.PersistentVolumeClaim, claims)
+	case v.Ephemeral != nil:
+		return ownVolume(v.Name)
+	case v.HostPath != nil && (w.OnOneMachine() || isBelow(v.HostPath.Path, sameOnEachMachine)):
+		return nil
+	case v.HostPath != nil:
+		return part(name, OfTheMachine, "a standby on another machine takes over with that machine's %s", v.HostPath.Path)
+	case v.EmptyDir != nil, v.VolumeSource == corev1.VolumeSource{}: // the default
+		return w.emptyDirPart(v.Name)
+	}
+	return part(name, MayNotMount, "podlease does not know whether two Pods can share this kind of volume, "+
+		"so a standby may not start, or may take over with other data")
+}
+
+func ownVolume(name string) []Part {
+	return part("volume/"+name, OtherData, "each Pod has its own volume, so a standby takes over with other data")
+}
+
+var (
+	sameOnEachMachine = []string{"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo", "/etc/ssl/certs"}
+	// scratchSpace has the directories whose files, by convention, no program needs after a restart.
+	scratchSpace = []string{"/tmp", "/var/tmp", "/run", "/var/run", "/dev/shm", "/var/cache", "/var/log"}
+)
+
+func isBelow(file string, directories []string) bool {
+	return slices.ContainsFunc(directories, func(d string) bool { return strings.HasPrefix(path.Clean(file)+"/", d+"/") })
+}
+
+// emptyDirPart ignores other containers, because they are parts themselves.
+func (w Workload) emptyDirPart(name string) []Part {
+	if w.App == nil {
+		return nil
+	}
+	for _, m := range w.App.VolumeMounts {
+		if m.Name == name && !m.ReadOnly && !isBelow(m.MountPath, scratchSpace) {
+			return part("volume/"+name, OtherData, "this emptyDir survives a crash of the app, "+
+				"but a standby takes over without the files in %s", m.MountPath)
+		}
+	}
+	return nil
+}
+
+func (w Workload) claimPart(
+	name string, v *corev1.PersistentVolumeClaimVolumeSource, claims []*corev1.PersistentVolumeClaim,
+) []Part {
+	var modes []corev1.PersistentVolumeAccessMode
+	for _, claim := range claims {
+		if claim.Name == v.ClaimName {
+			modes = claim.Spec.AccessModes
+		}
+	}
+	switch {
+	case slices.Contains(modes, corev1.ReadWriteMany),
+		slices.Contains(modes, corev1.ReadOnlyMany) && (len(modes) == 1 || v.ReadOnly):
+		return nil
+	case slices.Contains(modes, corev1.ReadWriteOncePod):
+		return part(name, OnlyOnePod, "claim %s is ReadWriteOncePod, so a standby would stay Pending", v.ClaimName)
+	case w.OnOneMachine():
+		return nil
+	case len(modes) == 0:
+		return part(name, MayNotMount, "podlease does not see claim %s, and unless it is ReadWriteMany, "+
+			"a standby on another machine does not start", v.ClaimName)
+	}
+	return part(name, NeedsAffinity, "claim %s is ReadWriteOnce, so a standby starts only on the active Pod's machine",
+		v.ClaimName)
+}
+
+// OnOneMachine reports whether the scheduler must put all Pods of the workload on the same machine.
+func (w Workload) OnOneMachine() bool {
+	a := w.Pod.Spec.Affinity
+	return w.Pinned() || a != nil && a.PodAffinity != nil &&
+		slices.ContainsFunc(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution,
+			func(t corev1.PodAffinityTerm) bool {
+				return t.TopologyKey == corev1.LabelHostname && w.SelectedBy(t.LabelSelector)
+			})
+}
+
+// Pinned reports whether the Pod template names its machine.
+func (w Workload) Pinned() bool {
+	spec := w.Pod.Spec
+	if spec.NodeName != "" || spec.NodeSelector[corev1.LabelHostname] != "" {
+		return true
+	}
+	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil {
+		return false
+	}
+	required := spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	return required != nil && len(required.NodeSelectorTerms) == 1 &&
+		slices.ContainsFunc(required.NodeSelectorTerms[0].MatchExpressions, func(r corev1.NodeSelectorRequirement) bool {
+			return r.Key == corev1.LabelHostname && r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1
+		})
+}
+
+// SelectedBy reports whether a selector matches the workload's Pods.
+func (w Workload) SelectedBy(s *metav1.LabelSelector) bool {
+	selector, err := metav1.LabelSelectorAsSelector(s)
+	return err == nil && selector.Matches(labels.Set(w.Template.Labels))
+}

@@ -1,0 +1,96 @@
+package injection
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/forwarder/spec"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// The forwarder's memory limits its connections, so that it refuses one before it runs out.
+const (
+	forwarderBaseMemory = 32 << 20
+	connectionMemory    = 16 << 10
+)
+
+// forwarder returns a native sidecar. It starts before podlease's sidecar, so it ends last.
+func (i *injector) forwarder() corev1.Container {
+	c := corev1.Container{
+		Name:            podview.ForwarderName,
+		Image:           i.settings.Image,
+		ImagePullPolicy: i.pullPolicy(),
+		Command:         []string{"/podlease-forwarder"},
+		Args: []string{
+			fmt.Sprintf("--max-connections=%d", i.maxConnections()), "--max-wait=" + i.Set.Value(annotations.ForwardWait),
+		},
+		Env:                      []corev1.EnvVar{podIP(), i.controlListen()},
+		Resources:                i.sized(annotations.ForwardCPU, i.Set.ForwardCPU, i.Set.ForwardMemory),
+		RestartPolicy:            new(corev1.ContainerRestartPolicyAlways),
+		SecurityContext:          i.securityContext(),
+		TerminationMessagePath:   corev1.TerminationMessagePathDefault,
+		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+	}
+	if level := i.Set.Value(annotations.LogLevel); level != "" {
+		c.Args = append(c.Args, "--log-level="+level)
+	}
+	var shared []string
+	for _, r := range i.Routes {
+		if r.Sharing.Tried() {
+			shared = append(shared, r.Name)
+		}
+		c.Args = append(c.Args, flagOf(r))
+		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: r.Peer, Protocol: corev1.ProtocolTCP})
+	}
+	if len(shared) > 0 { // an older forwarder ignores a variable, but would refuse the flag
+		c.Env = append(c.Env, corev1.EnvVar{Name: "PODLEASE_SHARED_PORTS", Value: strings.Join(shared, ",")},
+			fromField("PODLEASE_POD_IPS", "status.podIPs"))
+	}
+	return c
+}
+
+func (i *injector) maxConnections() int64 {
+	return min((i.Set.ForwardMemory.Value()-forwarderBaseMemory)/connectionMemory, spec.MaxConnections)
+}
+
+// withForwarder makes the sidecar work with the Pod's forwarder.
+func withForwarder(sidecar corev1.Container, l podplan.Leaving) corev1.Container {
+	sidecar.Args = append(sidecar.Args, "--forward")
+	if ip := podIP(); !slices.ContainsFunc(sidecar.Env, func(e corev1.EnvVar) bool { return e.Name == ip.Name }) {
+		sidecar.Env = append(sidecar.Env, ip)
+	}
+	set := func(name, value string) { // an older sidecar ignores a variable, but would refuse the flag
+		sidecar.Env = append(sidecar.Env, corev1.EnvVar{Name: name, Value: value})
+	}
+	switch {
+	case l.WhenReady:
+		set("PODLEASE_ON_RETIRE", "step-down-when-ready")
+	case l.StepsDown:
+		set("PODLEASE_ON_RETIRE", "step-down")
+	}
+	if l.ReplacedAfterExit {
+		set("PODLEASE_REPLACED_AFTER_EXIT", annotations.True)
+	}
+	return sidecar
+}
+
+// delayServers lets the forwarder stop passing connections before the app gets SIGTERM. Otherwise
+// the app would reset those that it has not answered yet.
+func (i *injector) delayServers() {
+	grace := i.Pod.Spec.TerminationGracePeriodSeconds
+	if !i.Forwards() || i.OnDelete == annotations.OnDeleteRetire || grace != nil && *grace <= podplan.HeadStart {
+		return
+	}
+	for _, name := range podplan.OwnContainers(i.Pod) { // the port's container may be a proxy for another one
+		c := podview.Named(i.Pod.Spec.Containers, name)
+		c.Lifecycle = cmp.Or(c.Lifecycle, &corev1.Lifecycle{})
+		c.Lifecycle.PreStop = cmp.Or(c.Lifecycle.PreStop,
+			&corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: podplan.HeadStart}})
+	}
+}

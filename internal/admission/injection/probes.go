@@ -1,0 +1,160 @@
+package injection
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/probe"
+)
+
+// wrapProbes makes the probes of the user's ordinary containers succeed while no command runs,
+// because any of them may need the app. While a command runs, they make the same checks as before.
+// The settings are variables, which an older podlease exec ignores. It would refuse flags.
+func (i *injector) wrapProbes() {
+	app := podview.ReadinessOf(i.App)
+	appStart := app.Startup()
+	if i.App.ReadinessProbe != nil {
+		appStart += app.Lag()
+	}
+	for _, c := range i.ownContainers() {
+		// The kubelet counts the time to start from the start of the container, but on a standby the
+		// command starts much later.
+		liveness, startup := time.Duration(podview.StartupSeconds(c))*time.Second, time.Duration(0)
+		if c != i.App {
+			liveness += appStart
+			startup = liveness
+		}
+		i.wrapProbe(c, c.LivenessProbe, graceFlag(liveness))
+		i.wrapProbe(c, c.StartupProbe, graceFlag(startup)) // only the readiness probe lacks this flag
+		i.wrapReadiness(c)
+		if c != i.App && slices.ContainsFunc([]*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe}, wrapped) {
+			setVariable(c, "PODLEASE_ROLE_FROM", i.url())
+			mountTool(c)
+		}
+	}
+	i.stayReadyDuringStart()
+}
+
+// stayReadyDuringStart protects the old Pods of a DaemonSet. It replaces an unready old Pod at once,
+// even if that Pod only starts its command again after a failed trial.
+func (i *injector) stayReadyDuringStart() {
+	o := podview.Owner(i.Pod)
+	for _, c := range i.ownContainers() {
+		if o != nil && podview.IsKind(o, "apps", "DaemonSet") && wrapped(c.ReadinessProbe) {
+			setVariable(c, "PODLEASE_START_LIMIT", min(podplan.StartLimit(i.Pod), 24*time.Hour).String())
+		}
+	}
+}
+
+func (i *injector) ownContainers() (own []*corev1.Container) {
+	for _, name := range podplan.OwnContainers(i.Pod) {
+		if name != i.App.Name {
+			own = append(own, podview.Named(i.Pod.Spec.Containers, name))
+		}
+	}
+	return append(own, i.App)
+}
+
+func wrapped(p *corev1.Probe) bool { return p != nil && podview.IsWrapped(p.ProbeHandler) }
+
+// graceFlag allows at most a day, like podlease exec probe.
+func graceFlag(grace time.Duration) string {
+	return fmt.Sprintf("--grace=%.0fs", min(grace, 24*time.Hour).Seconds())
+}
+
+// wrapReadiness makes the readiness probe report to the sidecar. It also runs a startup probe that
+// the sidecar cannot run, because the kubelet runs that only on the standby.
+func (i *injector) wrapReadiness(c *corev1.Container) {
+	var startup []string
+	if wrapped(c.StartupProbe) {
+		if words := c.StartupProbe.Exec.Command; slices.Contains(words, "--") {
+			startup = words[slices.Index(words, "--")+1:]
+		}
+	}
+	if len(startup) > 0 && c.ReadinessProbe == nil { // a probe that passes by itself
+		c.ReadinessProbe = &corev1.Probe{
+			ProbeHandler:   corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{podview.ToolPath, "version"}}},
+			PeriodSeconds:  max(cmp.Or(c.StartupProbe.PeriodSeconds, 10), 2),
+			TimeoutSeconds: 1, SuccessThreshold: 1, FailureThreshold: 3,
+		}
+	}
+	before := wrapped(c.ReadinessProbe)
+	i.wrapProbe(c, c.ReadinessProbe)
+	if !wrapped(c.ReadinessProbe) {
+		return
+	}
+	setVariable(c, "PODLEASE_REPORT_TO", fmt.Sprintf("http://127.0.0.1:%d", i.Set.HTTPPort+1))
+	setVariable(c, "PODLEASE_CONTAINER", c.Name)
+	if len(startup) > 0 {
+		timeout := min(podview.SpecOf(c, c.StartupProbe).Timeout(), 10*time.Minute)
+		setVariable(c, "PODLEASE_STARTUP_COMMAND", strings.Join(startup, probe.WordSeparator))
+		setVariable(c, "PODLEASE_STARTUP_TIMEOUT", timeout.String())
+		if !before {
+			c.ReadinessProbe.TimeoutSeconds += int32(timeout.Seconds())
+		}
+	}
+}
+
+func setVariable(c *corev1.Container, name, value string) {
+	if !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name }) {
+		c.Env = append(c.Env, corev1.EnvVar{Name: name, Value: value})
+	}
+}
+
+// podProbes returns the probes that must pass in each term. The kubelet may run a liveness probe of
+// the kind exec only after minutes, so that one counts only if it ends its container.
+func (i *injector) podProbes() (list []probe.PodProbe) {
+	for _, c := range i.ownContainers() {
+		add := func(kind probe.Kind, p *corev1.Probe, reported bool) {
+			spec := podview.SpecOf(c, p)
+			if kind == probe.Liveness || c != i.App { // this delay says nothing about the start of the command
+				spec.InitialDelaySeconds = 0
+			}
+			spec.From = i.probeSources()
+			if wrapped(p) && (spec.URL != "" || reported) {
+				list = append(list, probe.PodProbe{Container: c.Name, Kind: kind, Spec: spec})
+			}
+		}
+		add(probe.Startup, c.StartupProbe, wrapped(c.ReadinessProbe))
+		add(probe.Readiness, c.ReadinessProbe, true)
+		add(probe.Liveness, c.LivenessProbe, false)
+	}
+	return list
+}
+
+func (i *injector) wrapProbe(c *corev1.Container, p *corev1.Probe, flags ...string) {
+	if p == nil || podview.IsWrapped(p.ProbeHandler) {
+		return
+	}
+	timeout := min(max(p.TimeoutSeconds, 1), 600) // podlease exec probe accepts at most 10 minutes
+	command := append([]string{podview.ToolPath, "exec", "probe", podview.TimeoutFlag(timeout)}, flags...)
+	switch address, headers := podview.TargetOf(c, originalProbe(i.Pod, p).ProbeHandler); {
+	case p.Exec != nil:
+		command = slices.Concat(command, []string{"--"}, p.Exec.Command)
+	case address == "":
+		return
+	default:
+		for _, header := range headers {
+			command = append(command, podview.HeaderFlag+escape(header))
+		}
+		command = append(command, escape(address))
+		if ip := podIP(); !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == ip.Name }) {
+			c.Env = append(c.Env, ip)
+		}
+	}
+	p.ProbeHandler = corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}
+	p.TimeoutSeconds = max(p.TimeoutSeconds, timeout+podview.WrapperSeconds)
+}
+
+// podIP sets --pod-ip of the sidecar and of podlease exec probe.
+func podIP() corev1.EnvVar { return fromField("PODLEASE_POD_IP", "status.podIP") }
+
+// escape keeps a text unchanged where the kubelet expands $(NAME).
+func escape(s string) string { return strings.ReplaceAll(s, "$", "$$") }

@@ -1,0 +1,21 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// pauses finds active Pods of paused locks. An older podlease resume, or kubectl annotate, resumes
+// only the present Pods. The lock then works until the next rollout.
+func (e *examination) pauses(context.Context) (success string, err error) {
+	for i, c := range e.candidates {
+		resumed := c.Annotations[annotations.LockPaused] != "" && c.Annotations[annotations.Paused] != annotations.True
+		if resumed && c.IsActive(e.answers[i]) {
+			e.report(lockStillPaused, redischeck.Warning, "run podlease resume --namespace "+c.Namespace+" "+c.Lock,
+				"%s is active, but lock %s is still paused, so no new Pod can take over", c.ID(), c.Lock)
+		}
+	}
+	return "", nil
+}

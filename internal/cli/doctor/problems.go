@@ -1,0 +1,45 @@
+package doctor
+
+// problem is the name of a problem, and the anchor of its section in docs/runbook.md. A test in
+// test/docs looks for the section of each constant of this type.
+type problem string
+
+const (
+	certificateExpires      problem = "certificate-expires"
+	clientPortClosed        problem = "client-port-closed"
+	containersDoNotFit      problem = "containers-do-not-fit"
+	duplicateActiveLabel    problem = "duplicate-active-label"
+	leaseNotObeyed          problem = "lease-not-obeyed"
+	lockStillPaused         problem = "lock-still-paused"
+	noActivePod             problem = "no-active-pod"
+	nodeListsDiffer         problem = "node-lists-differ"
+	notChecked              problem = "not-checked"
+	peerPortClosed          problem = "peer-port-closed"
+	redisNearlyFull         problem = "redis-nearly-full"
+	redisNodeDown           problem = "redis-node-down"
+	redisPodStranded        problem = "redis-pod-stranded"
+	redisPodsShareNode      problem = "redis-pods-share-node"
+	redisQuorumLost         problem = "redis-quorum-lost"
+	rightsMissing           problem = "rights-missing"
+	rolloutHangs            problem = "rollout-hangs"
+	runNeverEnds            problem = "run-never-ends"
+	secretMissing           problem = "secret-missing"
+	serviceHasNoEndpoint    problem = "service-has-no-endpoint"
+	serviceSelectsNoPod     problem = "service-selects-no-pod"
+	sidecarDoesNotAnswer    problem = "sidecar-does-not-answer"
+	sidecarDoesNotRun       problem = "sidecar-does-not-run"
+	sidecarMissing          problem = "sidecar-missing"
+	standbyMissing          problem = "standby-missing"
+	standbysShareMachine    problem = "standbys-share-machine"
+	versionsDiffer          problem = "versions-differ"
+	webhookCallFailed       problem = "webhook-call-failed"
+	webhookMissing          problem = "webhook-missing"
+	webhookWithoutEndpoints problem = "webhook-without-endpoints"
+	workloadWarning         problem = "workload-warning"
+	wrongRoleLabel          problem = "wrong-role-label"
+)
+
+// docs returns the address of the problem's section.
+func (p problem) docs() string {
+	return "https://github.com/podlease/podlease/blob/main/docs/runbook.md#" + string(p)
+}

@@ -1,0 +1,93 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/pod/nodelist"
+	"github.com/podlease/podlease/internal/pod/placement"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+const (
+	// connectionsOfSidecar is how many connections a sidecar keeps to each Redis node.
+	connectionsOfSidecar = 2
+	// nearlyFullPercent is also the threshold of the alert PodleaseRedisNearlyFull.
+	nearlyFullPercent = 80
+)
+
+// placement checks that each Redis Pod of the chart has a machine of its own.
+func (e *examination) placement(context.Context) (success string, err error) {
+	var placed []placement.Pod
+	for _, p := range e.components {
+		r, isRedis := placement.RedisPod(p.Namespace, p.Name, p.Spec.NodeName, p.Labels)
+		switch {
+		case !isRedis:
+		case podview.Stranded(p): // it needs other advice than a Pod that a deletion can move
+			s := placement.Stranded{Pod: r}
+			e.report(redisPodStranded, redischeck.Warning, s.Advice(), "%s", s.Found())
+		case p.DeletionTimestamp != nil:
+		case r.Node == "":
+			e.report(redisNodeDown, redischeck.Warning, "make room on a machine that accepts the Pod: it preempts no other Pod",
+				"%s", joined("Redis Pod "+p.Name+" is not scheduled", podview.Condition(p, corev1.PodScheduled).Message))
+		default:
+			placed = append(placed, r)
+		}
+	}
+	for _, s := range placement.Find(placed) {
+		e.report(redisPodsShareNode, redischeck.Warning, s.Advice(), "%s", s.Found())
+	}
+	if len(placed) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("%d Redis Pods, each on a Kubernetes node of its own", len(placed)), nil
+}
+
+// connections compares the sidecars that use the chart's Redis Pods with what these allow. It counts
+// Pods, because doctor has no credentials for the nodes, and a full node would refuse it.
+func (e *examination) connections(context.Context) (success string, err error) {
+	reported := map[string]bool{}
+	for _, p := range e.components {
+		quorum, isRedis := placement.QuorumOf(p.Labels)
+		most := maxClientsOf(p) / connectionsOfSidecar
+		if !isRedis || most == 0 || reported[quorum] {
+			continue
+		}
+		if sidecars := e.sidecarsOf(p); 100*sidecars >= nearlyFullPercent*most {
+			reported[quorum] = true
+			e.report(redisNearlyFull, redischeck.Warning,
+				fmt.Sprintf("raise quorums.%s.deploy.resources.limits.memory in the chart", quorum),
+				"%d sidecars use the Redis Pods of quorum %s, which are full at %d, and then refuse new ones",
+				sidecars, quorum, most)
+		}
+	}
+	return "", nil
+}
+
+// maxClientsOf returns the limit in the arguments of a Redis Pod, or 0.
+func maxClientsOf(redis *corev1.Pod) int {
+	for _, c := range redis.Spec.Containers {
+		if n := slices.Index(c.Args, "--maxclients"); n >= 0 && n+1 < len(c.Args) {
+			most, _ := strconv.Atoi(c.Args[n+1])
+			return most
+		}
+	}
+	return 0
+}
+
+// sidecarsOf counts the sidecars that have the address of a Redis Pod, and have not finished.
+func (e *examination) sidecarsOf(redis *corev1.Pod) (count int) {
+	host := fmt.Sprintf("%s.%s.%s.svc", redis.Name, redis.Spec.Subdomain, redis.Namespace)
+	for _, c := range e.candidates {
+		if strings.Contains(nodelist.Of(c.Pod).Nodes, host) && !podview.Finished(c.Pod) {
+			count++
+		}
+	}
+	return count
+}

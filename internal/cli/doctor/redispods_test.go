@@ -1,0 +1,72 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/cli/cluster"
+)
+
+// deployedPod returns a Pod of the quorum "default" with the chart's default size.
+func deployedPod(name, node string) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "system", Name: name, Labels: map[string]string{"app.kubernetes.io/component": "redis-default"},
+		},
+		Spec: corev1.PodSpec{
+			NodeName: node, Subdomain: "redis", Containers: []corev1.Container{{Args: []string{"--maxclients", "560"}}},
+		},
+	}
+}
+
+// linesOf runs one check, and returns its findings with their advice.
+func linesOf(e *examination, check func(context.Context) (string, error)) string {
+	e.check(context.Background(), "check", check)
+	var lines []string
+	for _, c := range e.diagnosis.Set {
+		lines = append(lines, joined(c.Name, c.Found, c.Advice))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestARedisPodWithoutAMachineIsAProblem(t *testing.T) {
+	pending := deployedPod("redis-2", "")
+	pending.Status.Conditions = []corev1.PodCondition{
+		{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "3 Insufficient cpu"},
+	}
+	e := &examination{components: []*corev1.Pod{deployedPod("redis-0", "a"), deployedPod("redis-1", "b"), pending}}
+	const want = "redis-node-down: Redis Pod redis-2 is not scheduled: 3 Insufficient cpu: " +
+		"make room on a machine that accepts the Pod: it preempts no other Pod"
+	if got := linesOf(e, e.placement); got != want {
+		t.Errorf("doctor says %q, want %q", got, want)
+	}
+}
+
+func TestDoctorWarnsAt80PercentOfTheConnections(t *testing.T) {
+	sidecars := func(n int, nodes string, phase corev1.PodPhase) []cluster.Candidate {
+		return slices.Repeat([]cluster.Candidate{{Pod: &corev1.Pod{
+			Spec:   corev1.PodSpec{InitContainers: []corev1.Container{{Name: "podlease", Args: []string{"--redis=" + nodes}}}},
+			Status: corev1.PodStatus{Phase: phase},
+		}}}, n)
+	}
+	const nodes = "redis-0.redis.system.svc:6379,redis-1.redis.system.svc:6379"
+	for running, want := range map[int]string{
+		223: "",
+		224: "redis-nearly-full: 224 sidecars use the Redis Pods of quorum default, which are full at 280, and then " +
+			"refuse new ones: raise quorums.default.deploy.resources.limits.memory in the chart",
+	} {
+		e := &examination{
+			components: []*corev1.Pod{deployedPod("redis-0", "a"), deployedPod("redis-1", "b")},
+			candidates: slices.Concat(sidecars(running, nodes, corev1.PodRunning),
+				sidecars(9, nodes, corev1.PodSucceeded), sidecars(9, "other:6379", corev1.PodRunning)),
+		}
+		if got := linesOf(e, e.connections); got != want {
+			t.Errorf("%d sidecars: doctor says %q, want %q", running, got, want)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// clusterRole is a ClusterRole of the chart, with one of its rights.
+type clusterRole struct {
+	name, purpose string
+	right         authorizationv1.ResourceAttributes
+}
+
+var (
+	sidecarRole = clusterRole{"podlease-sidecar", "publish their role", authorizationv1.ResourceAttributes{
+		Verb: "patch", Resource: "pods", Subresource: "status",
+	}}
+	leasesRole = clusterRole{"podlease-sidecar-leases", "get a fencing token", authorizationv1.ResourceAttributes{
+		Verb: "patch", Group: "coordination.k8s.io", Resource: "leases",
+	}}
+)
+
+// rights asks the API server what the ServiceAccounts of the sidecars may do. It therefore also
+// finds rights from other RoleBindings.
+func (e *examination) rights(ctx context.Context) (success string, err error) {
+	type grant struct {
+		role               clusterRole
+		namespace, account string
+	}
+	var wanted []grant
+	add := func(g grant) {
+		if !slices.Contains(wanted, g) {
+			wanted = append(wanted, g)
+		}
+	}
+	for _, c := range e.candidates {
+		status, injected := podview.ReadStatus(c.Annotations)
+		if injected {
+			add(grant{sidecarRole, c.Namespace, c.Spec.ServiceAccountName})
+		}
+		if injected && status.Fencing == annotations.FencingKubernetes {
+			add(grant{leasesRole, c.Namespace, c.Spec.ServiceAccountName})
+		}
+	}
+	for _, g := range wanted {
+		allowed, err := e.mayDo(ctx, g.namespace, g.account, g.role.right)
+		if err != nil {
+			return "", fmt.Errorf("rights of ServiceAccount %s/%s: %w", g.namespace, g.account, err)
+		}
+		if !allowed {
+			e.report(rightsMissing, redischeck.Warning, fmt.Sprintf("run kubectl create rolebinding %[1]s --clusterrole %[1]s "+
+				"--namespace %[2]s --serviceaccount %[2]s:%[3]s, or set rbac.manage=true in the chart",
+				g.role.name, g.namespace, g.account),
+				"the ServiceAccount %s/%s lacks the ClusterRole %s, so its sidecars cannot %s",
+				g.namespace, g.account, g.role.name, g.role.purpose)
+		}
+	}
+	if len(wanted) == 0 {
+		return "", nil
+	}
+	return "the sidecars may publish their roles", nil
+}
+
+func (e *examination) mayDo(
+	ctx context.Context, namespace, account string, right authorizationv1.ResourceAttributes,
+) (bool, error) {
+	right.Namespace = namespace
+	review := &authorizationv1.LocalSubjectAccessReview{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace},
+		Spec: authorizationv1.SubjectAccessReviewSpec{
+			User:               "system:serviceaccount:" + namespace + ":" + account,
+			ResourceAttributes: &right,
+			Groups: []string{
+				"system:serviceaccounts", "system:serviceaccounts:" + namespace, "system:authenticated",
+			},
+		},
+	}
+	err := e.Request(http.MethodPost, cluster.LocalSubjectAccessReviews, namespace).Body(review).Do(ctx).Into(review)
+	return review.Status.Allowed, err
+}

@@ -1,0 +1,199 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// endpoints names the cause for each Service of an injected workload that has no ready endpoint.
+func (e *examination) endpoints(ctx context.Context) (success string, err error) {
+	found := 0
+	for _, s := range e.services {
+		b, ours := e.backendsOf(s)
+		if !ours {
+			continue
+		}
+		found++
+		ready, failure := e.HasReadyEndpoint(ctx, s.Namespace, s.Name, len(s.Spec.Ports) > 0)
+		err = cmp.Or(err, failure)
+		// A Service that selects the role of no Pod has no endpoint, even if the user may not see that.
+		if ready || failure != nil && (len(b.pods) > 0 || b.roleKey == "") {
+			continue
+		}
+		c := b.cause()
+		e.report(cmp.Or(c.problem, serviceHasNoEndpoint), cmp.Or(c.verdict, redischeck.Warning), c.advice,
+			"the Service %s/%s has no endpoint: %s", s.Namespace, s.Name, c.text)
+	}
+	if found == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("each Service of Pods with a sidecar has a ready endpoint (Services: %d)", found), err
+}
+
+// backends has the Pods and workloads that a Service would select if its selector had no role.
+type backends struct {
+	service   *corev1.Service
+	roleKey   string     // the role label in the selector, or empty
+	others    labels.Set // the rest of the selector
+	pods      []backend
+	workloads []cluster.Workload
+	holder    *cluster.Candidate // an active Pod of the same lock that the Service does not select
+}
+
+// backendsOf returns the backends of a Service. ours reports whether the Service belongs to
+// podlease: it selects a role, or it has the labels or the name of an injected workload.
+func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
+	if len(s.Spec.Selector) == 0 || s.Spec.Type == corev1.ServiceTypeExternalName {
+		return b, false
+	}
+	b = backends{service: s, others: maps.Clone(s.Spec.Selector)}
+	for _, key := range e.roleLabels {
+		if b.others.Has(key) {
+			b.roleKey = key
+			delete(b.others, key)
+		}
+	}
+	selector := labels.SelectorFromValidatedSet(b.others)
+	for i, c := range e.candidates {
+		if c.Namespace == s.Namespace && selector.Matches(labels.Set(c.Labels)) {
+			b.pods = append(b.pods, backend{c, e.answers[i]})
+		}
+	}
+	for _, w := range e.workloads {
+		if w.Namespace != s.Namespace || !wantsSidecar(&w.Template) {
+			continue
+		}
+		ours = ours || w.Name == s.Name
+		if selector.Matches(labels.Set(w.Template.Labels)) {
+			b.workloads = append(b.workloads, w)
+		}
+	}
+	b.holder = e.holderOutside(b.pods)
+	return b, ours || b.roleKey != "" || len(b.pods)+len(b.workloads) > 0
+}
+
+func (e *examination) holderOutside(pods []backend) *cluster.Candidate {
+	for _, c := range e.candidates {
+		if len(pods) > 0 && c.Lock == pods[0].Lock && c.Label() == annotations.RoleActive &&
+			!slices.ContainsFunc(pods, func(p backend) bool { return p.ID() == c.ID() }) {
+			return &c
+		}
+	}
+	return nil
+}
+
+// cause says why a Service has no ready endpoint.
+type cause struct {
+	text, advice string
+	problem      problem            // empty means serviceHasNoEndpoint
+	verdict      redischeck.Verdict // empty means a warning; redischeck.Fit means that the state is no problem
+}
+
+// cause follows the steps by which a Pod becomes an endpoint, and returns the first that fails.
+func (b backends) cause() cause {
+	role := b.service.Spec.Selector[b.roleKey]
+	selected := filter(b.pods, func(p backend) bool { return b.roleKey == "" || p.Labels[b.roleKey] == role })
+	ready := filter(selected, func(p backend) bool { return p.notReady() == "" })
+	switch {
+	case len(b.pods) == 0:
+		return b.withoutPods()
+	case len(ready) > 0:
+		return b.despiteReady(ready[0])
+	case len(selected) == 0 && (b.roleKey != b.pods[0].RoleLabel() || role != annotations.RoleActive):
+		return b.withoutRole(role)
+	case !slices.ContainsFunc(b.pods, backend.active) && (len(selected) == 0 || selected[0].gated()):
+		return b.withoutHolder()
+	case len(selected) == 0:
+		return cause{
+			text:   filter(b.pods, backend.active)[0].ID() + " is active, but its sidecar has not set the role label",
+			advice: "check the rights of the Pod's ServiceAccount and the sidecar's log",
+		}
+	}
+	activeFirst := slices.Concat(filter(selected, backend.active), filter(selected, backend.standby))
+	return cause{
+		text:   "no selected Pod is Ready: " + describe(activeFirst, backend.notReady),
+		advice: fmt.Sprintf("run kubectl describe pod -n %s %s", b.service.Namespace, activeFirst[0].Name),
+	}
+}
+
+func (b backends) withoutPods() cause {
+	if len(b.workloads) == 0 {
+		return cause{
+			problem: serviceSelectsNoPod, advice: "correct the selector of the Service",
+			text: "no Pod with a sidecar has the labels " + labels.FormatLabels(b.others),
+		}
+	}
+	w := b.workloads[max(0, slices.IndexFunc(b.workloads, func(w cluster.Workload) bool { return !w.ScaledToZero }))]
+	subject := w.Kind + " " + w.ID()
+	switch {
+	case w.ScaledToZero:
+		return cause{text: subject + " has 0 replicas", advice: "scale it up, if you need the Service"}
+	case w.Failure != "":
+		return cause{text: subject + " cannot create Pods: " + w.Failure, advice: "fix what the message says"}
+	}
+	return cause{
+		text:   subject + " has no Pod with a sidecar",
+		advice: fmt.Sprintf("read its events: kubectl describe %s -n %s %s", w.Kind, w.Namespace, w.Name),
+	}
+}
+
+func (b backends) withoutRole(role string) cause {
+	key := b.pods[0].RoleLabel()
+	if key == b.roleKey && role == annotations.RoleStandby {
+		return cause{text: "it selects standbys, and no Pod is one", advice: "add a replica"}
+	}
+	return cause{
+		problem: serviceSelectsNoPod, text: fmt.Sprintf("no sidecar sets the label %s=%s", b.roleKey, role),
+		advice: fmt.Sprintf("select %s: %s", key, annotations.RoleActive),
+	}
+}
+
+func (b backends) withoutHolder() cause {
+	first := b.pods[0]
+	switch {
+	case b.holder != nil && b.holder.Workload == first.Workload:
+		return cause{
+			text:   fmt.Sprintf("the active Pod %s lacks the labels %s", b.holder.ID(), labels.FormatLabels(b.others)),
+			advice: "select only labels that all Pods of the workload have, or run podlease step-down " + first.Lock,
+		}
+	case b.holder != nil:
+		return cause{verdict: redischeck.Fit, text: "a Pod of another workload is active: " + b.holder.ID()}
+	case first.heldElsewhere(b.pods):
+		return cause{verdict: redischeck.Fit, text: "the holder is in another cluster or namespace: " + first.answer.Holder}
+	case slices.ContainsFunc(b.pods, func(p backend) bool { return p.IsSilent(p.answer) }):
+		return cause{
+			text:   "the holder is unknown, because not all sidecars reply: " + describe(b.pods, backend.notActive),
+			advice: "let the API server and the sidecars reach each other, and run podlease status " + first.Lock,
+		}
+	}
+	return cause{
+		text:   "no Pod is active: " + describe(b.pods, backend.notActive),
+		advice: "run podlease status " + first.Lock + ", and fix what the reasons say",
+	}
+}
+
+func (b backends) despiteReady(p backend) cause {
+	for _, port := range b.service.Spec.Ports {
+		if target := port.TargetPort; target.Type == intstr.String && !p.hasPort(target.StrVal, port.Protocol) {
+			return cause{
+				text:   fmt.Sprintf("%s has no %s port with the name %q", p.ID(), port.Protocol, target.StrVal),
+				advice: "correct the targetPort of the Service",
+			}
+		}
+	}
+	return cause{
+		text:   p.ID() + " is selected and Ready, but Kubernetes has not updated the EndpointSlices",
+		advice: "run doctor again; if this lasts, check the Service's events and ipFamilies, and kube-controller-manager",
+	}
+}

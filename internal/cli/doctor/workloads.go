@@ -1,0 +1,51 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/redischeck"
+)
+
+// rollouts looks for workloads whose new revision has not passed its trial.
+func (e *examination) rollouts(context.Context) (success string, err error) {
+	failed, interrupted := map[string][]string{}, map[string][]string{} // Pods by workload
+	for _, c := range e.candidates {
+		if c.CommandFailed() {
+			failed[c.Workload] = append(failed[c.Workload], c.ID())
+		}
+		if c.TrialInterrupted() {
+			interrupted[c.Workload] = append(interrupted[c.Workload], c.ID())
+		}
+	}
+	for _, workload := range slices.Sorted(maps.Keys(interrupted)) {
+		e.report(rolloutHangs, redischeck.Warning, "repair the cause in their events TrialInterrupted, then delete these Pods",
+			"the rollout of %s waits, because the trial of %s was interrupted too often", workload, some(interrupted[workload]))
+	}
+	for _, workload := range slices.Sorted(maps.Keys(failed)) {
+		e.report(rolloutHangs, redischeck.Warning, "read the logs of the app's container, "+
+			"then correct the command, or run kubectl rollout undo",
+			"the rollout of %s waits, because the command of %s failed", workload, some(failed[workload]))
+	}
+	return "", nil
+}
+
+// unobeyed looks for locks that have no effect. They do not change the exit code, because an app may
+// ask only once a day, or read its role from the Pod's label.
+func (e *examination) unobeyed(ctx context.Context) (success string, err error) {
+	for _, f := range e.Unobeyed(ctx, e.candidates, e.answers) {
+		e.report(leaseNotObeyed, redischeck.Fit, f.Remedy, "%s", f.Problem)
+	}
+	return "", nil
+}
+
+// standbys reports locks whose standbys all run on the holder's machine. That does not change the
+// exit code, because a cluster may have one machine, and a Pod affinity may be on purpose.
+func (e *examination) standbys(context.Context) (success string, err error) {
+	for _, shared := range cluster.SharedMachines(e.candidates) {
+		e.report(standbysShareMachine, redischeck.Fit, shared.Advice(), "%s", shared.Found())
+	}
+	return "", nil
+}

@@ -1,0 +1,56 @@
+package redischeck
+
+import (
+	"context"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/pkg/redlock/redisnode"
+)
+
+// clientTimeout bounds one command of a client that connect returns.
+const clientTimeout = 2 * time.Second
+
+// connect returns a client for commands that candidates do not use, such as SCAN and INFO.
+func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
+	address, err := redisnode.ParseAddress(cfg.Address)
+	if err != nil {
+		return nil, err
+	}
+	redis.SetLogger(discard{}) // the client also returns its errors
+	options := &redis.Options{
+		Network: address.Network, Addr: address.Endpoint, DB: address.DB, MaxRetries: -1, DisableIdentity: true,
+		DialTimeout: clientTimeout, DialerRetries: 1, ReadTimeout: clientTimeout, WriteTimeout: clientTimeout,
+		ContextTimeoutEnabled:    true,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+	}
+	if options.Username, options.Password, err = cfg.Credentials(ctx); err != nil {
+		return nil, err
+	}
+	if address.TLS {
+		if options.TLSConfig, err = cfg.TLS(); err != nil {
+			return nil, err
+		}
+	}
+	user, password := plaintext.Credentials(options.Username, options.Password)
+	if (user != options.Username || password != options.Password) && refusesLogin(ctx, *options) {
+		options.Username, options.Password = user, password // as a redisnode.Node does
+	}
+	return redis.NewClient(options), nil
+}
+
+func refusesLogin(ctx context.Context, options redis.Options) bool {
+	client := redis.NewClient(&options)
+	defer client.Close()
+	err := client.Ping(ctx).Err()
+	return err != nil && !redis.IsPermissionError(err)
+}
+
+// discard is a logger for go-redis that writes nothing.
+type discard struct{}
+
+// Printf implements the logger of go-redis.
+func (discard) Printf(context.Context, string, ...any) {}

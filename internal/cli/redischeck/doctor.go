@@ -1,0 +1,445 @@
+package redischeck
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/lease/naming"
+	"github.com/podlease/podlease/pkg/redlock"
+	"github.com/podlease/podlease/pkg/redlock/redisnode"
+)
+
+// Verdict is the result of a check.
+type Verdict string
+
+// These are the verdicts, from good to bad. The table prints Fit as "ok", and Unfit as "error".
+const (
+	Fit     Verdict = "fit"
+	Warning Verdict = "warning"
+	Unfit   Verdict = "unfit"
+)
+
+// NotChecked is the verdict of a check that the user has no right to run. It is neither good nor
+// bad.
+const NotChecked Verdict = "not checked"
+
+// worse returns the worse of two verdicts. NotChecked and the empty verdict of a new Diagnosis count
+// as Fit.
+func worse(a, b Verdict) Verdict {
+	order := []Verdict{Fit, Warning, Unfit}
+	return order[max(0, slices.Index(order, a), slices.Index(order, b))]
+}
+
+// QuarantineCheck is the name that programs see for the check of a node's quarantine.
+const QuarantineCheck = "mature"
+
+// Check is one check with its result.
+type Check struct {
+	Name    string  `json:"name"`
+	Verdict Verdict `json:"verdict"`
+	// Found describes the result, and Advice what to change.
+	Found  string `json:"found"`
+	Advice string `json:"advice,omitempty"`
+	// Docs is the address of the section that explains the problem.
+	Docs string `json:"docs,omitempty"`
+}
+
+// Health has the checks of one node.
+type Health struct {
+	Node    string  `json:"node"`
+	Verdict Verdict `json:"verdict"`
+	Checks  []Check `json:"checks"`
+
+	reachable bool
+	forbidden bool // the user may not send doctor's first request, so the other checks have not run
+	runID     string
+	offset    time.Duration
+	timed     bool
+}
+
+// Reachable reports whether the node has answered a candidate's first request.
+func (h *Health) Reachable() bool { return h.reachable }
+
+func (h *Health) add(name string, v Verdict, found, advice string) {
+	h.Checks = append(h.Checks, Check{Name: name, Verdict: v, Found: plaintext.Reply(found), Advice: advice})
+	h.Verdict = worse(h.Verdict, v)
+}
+
+// Diagnosis has the checks of all nodes.
+type Diagnosis struct {
+	Verdict Verdict  `json:"verdict"`
+	Nodes   []Health `json:"nodes"`
+	// Set are the checks of the nodes together.
+	Set []Check `json:"set"`
+}
+
+// LeaseSettings are the settings of the candidates that use the nodes.
+type LeaseSettings struct {
+	NodeTimeout time.Duration
+	Quarantine  time.Duration
+}
+
+const (
+	// clockSpan is the time between two readings of a node's clock.
+	clockSpan = 2 * time.Second
+	// maxClockRate is how much a node's clock may run too fast or too slow: half of the drift.
+	maxClockRate = 0.005
+	// offsetWarning is the difference between two clocks that causes a warning.
+	offsetWarning = time.Second
+	// latencySamples is how many round trips are measured at each node.
+	latencySamples = 5
+)
+
+// Diagnose checks all nodes. To check the permissions, it acquires and releases a lock with a
+// random name on each node.
+func (n *Nodes) Diagnose(ctx context.Context, names Names, lease LeaseSettings) Diagnosis {
+	d := Diagnosis{Verdict: Fit, Nodes: make([]Health, len(n.nodes))}
+	n.each(func(i int, node *redisnode.Node) {
+		e := examination{node: node, cfg: n.configs[i], lease: lease, keys: names.keys("podlease-doctor/" + rand.Text())}
+		e.health = Health{Node: node.Name(), Verdict: Fit}
+		e.run(ctx)
+		d.Nodes[i] = e.health
+	})
+	d.checkSet(lease)
+	for _, h := range d.Nodes {
+		d.Verdict = worse(d.Verdict, h.Verdict)
+	}
+	return d
+}
+
+// examination checks one node.
+type examination struct {
+	node   *redisnode.Node
+	cfg    redisnode.Config
+	lease  LeaseSettings
+	keys   redlock.Keys
+	health Health
+}
+
+func (e *examination) run(ctx context.Context) {
+	first, err := e.probe(ctx) // includes the time for connecting
+	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Kind == redlock.KindPermission {
+		e.health.reachable, e.health.forbidden = true, true
+		e.health.add("rights", Unfit, fmt.Sprintf("the user cannot read the key %s: %v", e.keys.Lock, node.Err),
+			"for the user of one namespace, add --key-prefix "+naming.KeyPrefix+"NAMESPACE/; otherwise "+permissionAdvice)
+		return
+	}
+	if err != nil {
+		e.health.add("reachable", Unfit, err.Error(), advice(err))
+		return
+	}
+	e.health.reachable, e.health.runID = true, first.ServerID
+	base := e.latency(ctx, first)
+	info, err := e.readInfo(ctx)
+	e.eligibility(info)
+	if err != nil {
+		e.health.add("version", Warning, fmt.Sprintf("unknown: %v", err), "allow the user to run INFO (+info)")
+	} else {
+		e.version(info)
+		e.persistence(info)
+	}
+	e.quarantine(first)
+	e.permissions(ctx)
+	e.clock(ctx, base)
+}
+
+// probe sends the same request as a candidate that has just started.
+func (e *examination) probe(ctx context.Context) (reply, error) {
+	return ask(ctx, e.node, firstProbe(e.keys, e.lease.Quarantine))
+}
+
+// advice returns advice about an error. It is empty if the error contains its own advice.
+func advice(err error) string {
+	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Hint == "" && node.Kind != redlock.KindUnfit {
+		return "check the address, the server's log and the network"
+	}
+	return ""
+}
+
+// latency measures more round trips, and returns the fastest reply.
+func (e *examination) latency(ctx context.Context, first reply) (fastest reply) {
+	var took []time.Duration
+	fastest = first
+	for range latencySamples {
+		r, err := e.probe(ctx)
+		if err != nil {
+			e.health.add("reachable", Warning, "does not answer every request: "+err.Error(), advice(err))
+			return fastest
+		}
+		took = append(took, r.took())
+		if r.took() < fastest.took() {
+			fastest = r
+		}
+	}
+	middle, worst := median(took), slices.Max(took)
+	found := fmt.Sprintf("median round trip %v, longest %v",
+		middle.Round(time.Microsecond), worst.Round(time.Microsecond))
+	if worst > e.lease.NodeTimeout/2 {
+		e.health.add("reachable", Warning, found, fmt.Sprintf(
+			"the longest is more than half of the node timeout %v: use a nearer node or a longer TTL", e.lease.NodeTimeout))
+		return fastest
+	}
+	e.health.add("reachable", Fit, found, "")
+	return fastest
+}
+
+func median(d []time.Duration) time.Duration {
+	sorted := slices.SortedFunc(slices.Values(d), cmp.Compare[time.Duration])
+	return sorted[len(sorted)/2]
+}
+
+func (e *examination) eligibility(info map[string]string) {
+	replicas := cmp.Or(info["connected_slaves"], "0")
+	switch reason, known := e.node.Fitness(); {
+	case reason != "":
+		e.health.add("independent", Unfit, reason, "use independent servers that keep every key while they run: "+
+			"no replicas, no Redis Cluster, maxmemory-policy noeviction")
+	case !known:
+		e.health.add("independent", Warning, "the user may not run INFO, so the role of the server is unknown",
+			"allow the user to run INFO (+info)")
+	case info == nil:
+		e.health.add("independent", Warning, "the server has not said whether it has replicas", "run doctor again")
+	case replicas != "0":
+		e.health.add("independent", Warning, "is a primary with replicas: "+replicas,
+			"remove the replicas, or make sure that nothing promotes them: a promoted replica may lack votes")
+	default:
+		e.health.add("independent", Fit, "an independent server that evicts no keys", "")
+	}
+}
+
+func (e *examination) quarantine(first reply) {
+	switch up, left := first.Uptime, first.quarantineLeft(e.lease.Quarantine); {
+	case e.lease.Quarantine == 0:
+		e.health.add(QuarantineCheck, Warning, "the quarantine is off",
+			"turn it on: otherwise a node that restarts without its keys can grant a lock that another candidate still holds")
+	case up < 0:
+		e.health.add(QuarantineCheck, Warning, "the user may not run INFO, so the uptime is unknown",
+			"allow the user to run INFO (+info): otherwise the node grants a new lease only on a connection that is older "+
+				"than the quarantine")
+	case left > 0:
+		e.health.add(QuarantineCheck, Warning,
+			fmt.Sprintf("up for %v, less than the quarantine of %v", up, e.lease.Quarantine),
+			fmt.Sprintf("wait: the node grants new leases in %v", left))
+	default:
+		e.health.add(QuarantineCheck, Fit, fmt.Sprintf("up for %v", up), "")
+	}
+}
+
+// permissions acquires, renews and releases a lock, and checks that the notice of the release
+// arrives.
+func (e *examination) permissions(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	notices := make(chan redlock.Notice, 8)
+	var listening sync.WaitGroup
+	listening.Go(func() {
+		e.node.Subscribe(ctx, e.keys.Channel, func(n redlock.Notice) {
+			select {
+			case notices <- n:
+			default:
+			}
+		})
+	})
+	defer listening.Wait()
+	defer cancel()
+	subscribed := receives(ctx, notices, redlock.Notice{Subscribed: true})
+	if err := e.tryLock(ctx); err != nil {
+		e.health.add("rights", Unfit, fmt.Sprintf("the user cannot acquire and release a lock: %v", err),
+			permissionAdviceFor(err))
+		return
+	}
+	if !subscribed || !receives(ctx, notices, redlock.Notice{Message: testNotice}) {
+		e.health.add("rights", Warning,
+			"release notices do not arrive, so a hand-over takes as long as a fail-over", permissionAdvice)
+		return
+	}
+	e.health.add("rights", Fit, "the user can acquire, renew and release a lock, and release notices arrive", "")
+}
+
+// testNotice is the release notice of the lock that tryLock releases.
+const testNotice = "doctor"
+
+// tryLock acquires, renews and releases a lock.
+func (e *examination) tryLock(ctx context.Context) error {
+	token := rand.Text()
+	const ttl = 10 * time.Second
+	for _, step := range []redlock.Request{
+		{Op: redlock.OpTake, Keys: e.keys, Token: token, TTL: ttl},
+		{Op: redlock.OpTake, Keys: e.keys, Token: token, TTL: ttl},
+		{Op: redlock.OpRelease, Keys: e.keys, Token: token, Notice: testNotice},
+	} {
+		if _, err := ask(ctx, e.node, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noticeTimeout bounds the time until a notice arrives.
+const noticeTimeout = time.Second
+
+func receives(ctx context.Context, notices <-chan redlock.Notice, want redlock.Notice) bool {
+	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
+	defer cancel()
+	for {
+		select {
+		case n := <-notices:
+			if n == want {
+				return true
+			}
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+func permissionAdviceFor(err error) string {
+	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Kind == redlock.KindPermission {
+		return permissionAdvice
+	}
+	return advice(err)
+}
+
+const permissionAdvice = "give the user the permissions of the ACL in docs/redis.md"
+
+// clock compares the node's clock with the clock of this machine twice, to measure how fast it
+// runs.
+func (e *examination) clock(ctx context.Context, first reply) {
+	if first.Time == 0 {
+		e.health.add("clock", Warning, "the user may not run TIME, so the clock cannot be checked",
+			"allow the user to run TIME (+time)")
+		return
+	}
+	timer := time.NewTimer(clockSpan)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	second, err := e.probe(ctx)
+	if err != nil {
+		e.health.add("clock", Warning, err.Error(), advice(err))
+		return
+	}
+	now := time.Now()
+	e.health.offset, e.health.timed = time.UnixMicro(second.Time).Sub(now.Add(-second.took()/2)), true
+	own := (second.sent + second.received - first.sent - first.received) / 2
+	theirs := time.Duration(second.Time-first.Time) * time.Microsecond
+	rate, tolerance := float64(theirs-own)/float64(own), float64(first.took()+second.took())/2/float64(own)
+	found := fmt.Sprintf("%v from this machine's clock, rate %+.2f %% ± %.2f %%",
+		e.health.offset.Round(time.Millisecond), 100*rate, 100*tolerance)
+	switch off := max(rate, -rate); {
+	case off-tolerance > maxClockRate:
+		e.health.add("clock", Unfit, found, "a lease tolerates 0.5 %: check the server's time synchronisation, "+
+			"which must slew the clock and not step it")
+	case e.health.offset.Abs() > offsetWarning:
+		e.health.add("clock", Warning, found,
+			"synchronise the clocks: after a loss of data, fencing tokens grow only if the clocks agree")
+	default:
+		e.health.add("clock", Fit, found, "")
+	}
+}
+
+// checkSet runs the checks that need all nodes.
+func (d *Diagnosis) checkSet(lease LeaseSettings) {
+	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.forbidden }) {
+		d.check("number", NotChecked, "the user lacks the rights for the checks",
+			"fix the errors above, and run doctor again")
+		return
+	}
+	d.number()
+	d.duplicates()
+	d.clocks(lease)
+}
+
+// number checks how many nodes can still fail.
+func (d *Diagnosis) number() {
+	size, needed := len(d.Nodes), redlock.Quorum(len(d.Nodes))
+	verdict, advice := Fit, ""
+	found := fmt.Sprintf("%d nodes, of which %d may fail", size, size-needed)
+	switch {
+	case size == 1:
+		verdict, found = Warning, "one node: while it is down, no candidate is active"
+		advice = "use three nodes, which tolerate one failure"
+	case size%2 == 0:
+		verdict, found = Warning, fmt.Sprintf("%s, as with %d", found, size-1)
+		advice = fmt.Sprintf("use %d or %d nodes: an even number tolerates no more failures than one node fewer",
+			size-1, size+1)
+	}
+	failed := 0
+	for _, h := range d.Nodes {
+		if h.Verdict == Unfit {
+			failed++
+		}
+	}
+	if failed > 0 {
+		verdict, found = Warning, fmt.Sprintf("%s; down or ineligible now: %d", found, failed)
+		advice = fmt.Sprintf("fix the errors above: until then, %d more may fail", size-needed-failed)
+	}
+	if size-failed < needed {
+		verdict = Unfit
+		advice = fmt.Sprintf("fix the errors above: no candidate is active with fewer than %d working nodes", needed)
+	}
+	d.check("number", verdict, found, advice)
+}
+
+func (d *Diagnosis) check(name string, v Verdict, found, advice string) {
+	d.Add(Check{Name: name, Verdict: v, Found: found, Advice: advice})
+}
+
+// Add adds a check that concerns all nodes.
+func (d *Diagnosis) Add(c Check) {
+	d.Set = append(d.Set, c)
+	d.Verdict = worse(d.Verdict, c.Verdict)
+}
+
+func (d *Diagnosis) duplicates() {
+	seen := map[string]string{}
+	for _, h := range d.Nodes {
+		if other, twice := seen[h.runID]; twice {
+			d.check("distinct", Unfit, fmt.Sprintf("%s and %s are the same server", other, h.Node),
+				"list each server once: it has only one vote")
+			return
+		}
+		if h.runID != "" {
+			seen[h.runID] = h.Node
+		}
+	}
+	if size := len(d.Nodes); len(seen) < size && size > 1 {
+		d.check("distinct", Warning,
+			fmt.Sprintf("%d of %d servers answered: the others may be the same servers", len(seen), size),
+			"run doctor again when all servers answer")
+		return
+	}
+	d.check("distinct", Fit, fmt.Sprintf("different servers: %d", len(seen)), "")
+}
+
+func (d *Diagnosis) clocks(lease LeaseSettings) {
+	var offsets []time.Duration
+	for _, h := range d.Nodes {
+		if h.timed {
+			offsets = append(offsets, h.offset)
+		}
+	}
+	if len(offsets) < 2 {
+		return
+	}
+	spread := slices.Max(offsets) - slices.Min(offsets)
+	found := fmt.Sprintf("the nodes' clocks are within %v", spread.Round(time.Millisecond))
+	switch {
+	case lease.Quarantine > 0 && spread > lease.Quarantine:
+		d.check("clocks", Unfit, found,
+			"synchronise the clocks: the difference exceeds the quarantine, so after a loss of data fencing tokens may not grow")
+	case spread > offsetWarning:
+		d.check("clocks", Warning, found, "synchronise the clocks")
+	default:
+		d.check("clocks", Fit, found, "")
+	}
+}

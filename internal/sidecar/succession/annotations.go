@@ -1,0 +1,75 @@
+package succession
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"strconv"
+
+	"github.com/podlease/podlease/internal/lease/timing"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/sidecar/podinfo"
+)
+
+// orders are what the Pod's annotations say.
+type orders struct {
+	known                    bool // the sidecar has read the annotations
+	stripped                 bool // the Pod has started without the webhook's label or annotation
+	copy, paused, lockPaused bool
+	conflict                 bool   // another Pod of the lock has other Redis nodes
+	priority, limit          int    // the user's priority, and the controller's limit for it
+	stepDown, turn           string // each new value counts once
+	unready                  string // the containers that the kubelet calls unready
+	othersUnready            bool   // one of them is not the app's
+	relieve                  string // the name of a holder's Pod that Kubernetes has given up
+	changes                  int    // how often the kubelet has shown other annotations
+	last                     map[string]string
+}
+
+// read updates the orders. A value that is not allowed changes nothing, and warn reports it.
+func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about string)) {
+	const ignored = "annotation ignored: its value is not allowed"
+	a := p.Annotations
+	// The webhook marks the copies that it sees. But kubectl debug --copy-to keeps only the spec by
+	// default, and the API server does not call the webhook for such a Pod. A Pod that loses a label
+	// while it runs is no copy.
+	if !o.known {
+		o.known, o.stripped = true, cfg.Injected && (p.Labels[annotations.Injected] == "" || a[annotations.Status] == "")
+	}
+	o.relieve = a[annotations.Relieve]
+	if !maps.Equal(a, o.last) {
+		o.changes, o.last = o.changes+1, maps.Clone(a)
+	}
+	o.copy = a[annotations.Copy] != annotations.CopyContend && (o.stripped || a[annotations.Copy] != "")
+	o.stepDown, o.turn, o.unready = a[annotations.StepDown], a[annotations.Turn], a[annotations.Unready]
+	o.othersUnready = o.unready != "" && o.unready != appContainer(a)
+	o.lockPaused, o.conflict = a[annotations.LockPaused] != "", a[annotations.Conflict] != ""
+	switch value := a[annotations.Paused]; value {
+	case "", annotations.False, annotations.True:
+		o.paused = value == annotations.True
+	default:
+		warn(ignored, annotations.Paused, `want "true" or "false"`)
+	}
+	o.limit = 0
+	if a[annotations.Lowered] != "" { // an old controller removes only this reason
+		o.limit, _ = strconv.Atoi(a[annotations.PriorityLimit])
+	}
+	n, err := strconv.Atoi(cmp.Or(a[annotations.Priority], strconv.Itoa(cfg.Priority)))
+	if err != nil || !timing.Priority(n).Valid() {
+		warn(ignored, annotations.Priority, "want "+timing.PriorityAllowed)
+		return
+	}
+	o.priority = timing.Priority(n).Effective()
+	for _, warning := range timing.Priority(n).Warnings() {
+		warn("warning", annotations.Priority, warning)
+	}
+}
+
+// appContainer returns the name that the webhook has recorded, or an empty string.
+func appContainer(a map[string]string) string {
+	var status struct {
+		App string `json:"app"`
+	}
+	_ = json.Unmarshal([]byte(a[annotations.Status]), &status)
+	return status.App
+}

@@ -1,0 +1,304 @@
+package succession
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-logr/logr"
+
+	"github.com/podlease/podlease/internal/base/logging"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/probe"
+	"github.com/podlease/podlease/internal/sidecar/podinfo"
+	"github.com/podlease/podlease/internal/sidecar/workload"
+	"github.com/podlease/podlease/pkg/election"
+	"github.com/podlease/podlease/pkg/redlock"
+)
+
+const (
+	// AppUnready is the event of a holder that steps down for a ready standby.
+	AppUnready election.EventKind = "AppUnready"
+	// GivenUp is the event of a holder that steps down because Kubernetes has given its Pod up.
+	GivenUp election.EventKind = "GivenUp"
+)
+
+const (
+	// tick is the longest time between two decisions.
+	tick = 200 * time.Millisecond
+	// verdictDelay is how long the kubelet's verdict may take to reach the sidecar.
+	verdictDelay = 3 * time.Second
+	// wasUnreadyFor is how long a standby reports why it has stepped down, so that the controller sees it.
+	wasUnreadyFor = 10 * time.Second
+)
+
+// Config has the settings of a Driver.
+type Config struct {
+	Candidate *election.Candidate
+	// Lock, Locker and Priority are those of the candidate.
+	Lock     string
+	Locker   *redlock.Locker
+	Priority int
+	// Grace is how long a holder may take to end its term.
+	Grace time.Duration
+
+	// Pod returns the Pod's metadata, and true if it may have changed.
+	Pod func() (podinfo.Pod, bool)
+	// Injected means that the webhook has added the sidecar, together with a label and an annotation.
+	Injected bool
+
+	// Probe is the app's readiness probe. If it is nil, readiness does not count.
+	Probe *probe.Spec
+	// Check runs the probe once. If it is nil, only the kubelet's verdict counts.
+	Check func(context.Context) error
+	// Required replaces Check if the probe is also the candidate's Workload. The caller runs it.
+	Required *workload.Health
+	// Command has the probes of an app that runs only while the candidate is active. It is nil for
+	// any other app.
+	Command *workload.Probes
+	// Forwarding is nil without a forwarder.
+	Forwarding *Forwarding
+	// Relief is nil unless the controller knows the Pod.
+	Relief *Relief
+
+	// OnApp gets the term in which the command passes Check and its other probes, or an empty string.
+	// standbyReason says what is wrong with a standby. Like OnEvent, OnApp must not block.
+	OnApp   func(readyTerm, standbyReason string)
+	OnEvent func(election.Event)
+	Log     logr.Logger
+}
+
+// Driver passes the facts about one candidate to the state machine, and carries out its decisions.
+type Driver struct {
+	cfg               Config
+	start             time.Time
+	stateMachine      stateMachine
+	applied           standing
+	pod               orders
+	warned            map[string]string // the last wrong value of each annotation
+	offers, fallbacks *offers
+	reliefs           *reliefs
+
+	appStart      time.Time        // zero while the app does not run
+	health        *workload.Health // nil while nothing checks the app
+	stopCheck     func()
+	verdicts      int // Config.Required.Verdicts at the last step
+	readyTerm     string
+	standbyReason string
+	unreadyAt     time.Time // the last step-down for a ready standby
+
+	servingTerm string // see Forwarding.OnReady
+	noSuccessor atomic.Bool
+}
+
+// New returns a Driver that does nothing before Step or Run.
+func New(cfg Config) *Driver {
+	d := &Driver{
+		cfg: cfg, start: time.Now(), stopCheck: func() {},
+		stateMachine: stateMachine{grace: cfg.Grace, forwarding: cfg.Forwarding},
+		applied:      standing{rank: cfg.Priority}, pod: orders{priority: cfg.Priority}, warned: map[string]string{},
+		offers: newOffers(cfg.Locker, cfg.Lock+offerSuffix), fallbacks: newOffers(cfg.Locker, cfg.Lock+fallbackSuffix),
+		reliefs: newReliefs(cfg),
+	}
+	d.stateMachine.relief.listens = cfg.Relief != nil && !cfg.Relief.Stays
+	if cfg.Probe != nil {
+		d.stateMachine.readiness.app = app{
+			ranked: true, command: cfg.Command != nil, probed: cfg.Check != nil, required: cfg.Required != nil,
+			lag: cfg.Probe.Lag() + verdictDelay, startup: cfg.Probe.Startup(),
+		}
+	}
+	return d
+}
+
+// Run decides again at each change, until ctx ends.
+func (d *Driver) Run(ctx context.Context) {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		changed := d.cfg.Candidate.Changed()
+		d.Step(ctx)
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-ticker.C:
+		}
+	}
+	d.stopCheck()
+	d.offers.offer(0, false)
+	d.fallbacks.offer(0, false)
+	d.reliefs.apply(0, reliefAdvice{}, "")
+	if d.cfg.Command != nil {
+		d.cfg.Command.Wait()
+	}
+}
+
+// Step decides once. Call it before Run and before the candidate runs, so that a paused candidate
+// never contends.
+func (d *Driver) Step(ctx context.Context) {
+	d.readPod()
+	now, l := time.Since(d.start), d.cfg.Candidate.Leadership()
+	f := facts{
+		pod: d.pod, holder: l.Holder, otherHolder: l.Holder != "" && l.Holder != l.Identity,
+		contends: l.State == election.StateHeldByOther || l.State == election.StateContending, others: d.offers.others(now),
+		podEnds: l.Ending.Deleted() || l.State == election.StateShuttingDown, relief: d.reliefs.offered(now),
+	}
+	if l.Active() {
+		f.term, f.retired, f.others = l.Term, l.Ending.Deleted(), max(f.others, d.fallbacks.others(now))
+	}
+	why := d.observeApp(ctx, &f)
+	s := d.stateMachine.decide(now, f)
+	d.offers.offer(now, s.offer)
+	d.noSuccessor.Store(f.podEnds && f.others == noOffer)
+	d.offers.hurry = f.podEnds
+	d.offers.ask(now, s.ask)
+	d.fallbacks.offer(now, s.fallback)
+	d.fallbacks.ask(now, s.ask && l.Active())
+	d.reliefs.apply(now, s.relief, l.Holder)
+	d.apply(s)
+	d.endTerm(s.end, l.FencingToken, why)
+}
+
+func (d *Driver) readPod() {
+	if p, changed := d.cfg.Pod(); changed {
+		d.pod.read(p, &d.cfg, func(message, key, about string) {
+			if value := p.Annotations[key]; value != d.warned[key] {
+				d.warned[key] = value
+				logging.Warn(d.cfg.Log, message, "annotation", key, "value", value, "about", about)
+			}
+		})
+	}
+}
+
+// apply passes each changed decision to the candidate, except a step-down: see endTerm.
+func (d *Driver) apply(s standing) {
+	c, before := d.cfg.Candidate, d.applied
+	d.applied = s
+	if s.rank != before.rank {
+		d.cfg.Log.Info("priority changed", "from", before.rank, "to", s.rank)
+		c.SetPriority(s.rank)
+		c.LimitPriority(s.rank) // only a limit goes below the lowest priority
+	}
+	if s.yield != before.yield {
+		c.SetYielding(s.yield)
+	}
+	if s.tolerate != before.tolerate {
+		d.cfg.Required.Tolerate(s.tolerate)
+	}
+	if s.leavePorts != before.leavePorts {
+		d.cfg.Forwarding.LeavePorts(s.leavePorts)
+	}
+	if s.pause != before.pause {
+		d.cfg.Log.Info("pause changed", "from", before.pause, "to", s.pause)
+		c.Suspend(string(s.pause))
+	}
+}
+
+func (d *Driver) endTerm(e end, token uint64, whyUnready string) {
+	// The rest lasts until a standby of the lowest priority and an old revision has contended, after
+	// 3/8 of the TTL. If that standby fails, for example in a trial, this candidate soon takes over again.
+	c, rest := d.cfg.Candidate, max(5*time.Second, d.cfg.Locker.Options().TTL*2/5+time.Second)
+	switch e {
+	case endNone:
+	case endPlanned:
+		d.logRequest(c.StepDown(rest))
+	case endFailed:
+		d.logRequest(c.Abdicate(rest))
+	case endGivenUp:
+		if c.StepDown(rest) == nil {
+			d.cfg.OnEvent(election.Event{Kind: GivenUp, FencingToken: token,
+				Message: "the role goes to a ready standby: this Pod's machine is not Ready, or its object is gone"})
+		}
+	case endRetired:
+		_ = c.StepDown(0) // a retired candidate begins no new term
+	case endUnready:
+		if c.Abdicate(0) == nil {
+			d.unreadyAt = time.Now()
+			d.cfg.OnEvent(election.Event{
+				Kind: AppUnready, Message: "the role goes to a ready standby: " + whyUnready, FencingToken: token,
+			})
+		}
+	}
+}
+
+func (d *Driver) logRequest(refusal error) {
+	log := d.cfg.Log.WithValues("annotation", annotations.StepDown, "value", d.pod.stepDown)
+	if refusal != nil {
+		log.Info("annotation has no effect", "reason", refusal.Error())
+		return
+	}
+	log.Info("step-down requested: the annotation has a new value")
+}
+
+// observeApp adds the facts about the app. It returns why the app is unready.
+func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
+	command := d.cfg.Command != nil
+	if command && f.term != d.stateMachine.last.term || !command && d.appStart.IsZero() {
+		d.watchApp(ctx, !command || f.term != "")
+	}
+	if d.health != nil {
+		_, why = d.health.Healthy()
+		f.failing = d.health.Failing()
+	}
+	if d.cfg.Required != nil { // the app may have recovered already, because it no longer leads
+		verdicts := d.cfg.Required.Verdicts()
+		f.requiredFailed, d.verdicts = why != "" || verdicts != d.verdicts, verdicts
+	}
+	if command {
+		why = d.observeCommand(ctx, f.term, why)
+	}
+	d.reportReady(*f, why)
+	switch {
+	case f.pod.unready != "":
+		why = "the kubelet reports that container " + f.pod.unready + " is not ready"
+	case d.cfg.Probe != nil && time.Since(d.appStart) < d.cfg.Probe.InitialDelay():
+		why = "the initial delay of the readiness probe has not passed"
+	}
+	f.ready = why == ""
+	return why
+}
+
+// watchApp forgets the earlier checks. If the app runs, it begins new ones.
+func (d *Driver) watchApp(ctx context.Context, runs bool) {
+	d.stopCheck()
+	d.health, d.appStart = d.cfg.Required, time.Time{}
+	if !runs {
+		return
+	}
+	d.appStart = time.Now()
+	if d.cfg.Check == nil {
+		return
+	}
+	health := workload.NewHealth(workload.HealthConfig{Check: d.cfg.Check}.WithProbe(*d.cfg.Probe))
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { health.Run(ctx) })
+	d.health, d.stopCheck = health, func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// observeCommand adds the Pod's other probes to the result of Check, and reports each change.
+func (d *Driver) observeCommand(ctx context.Context, term, unhealthy string) (whyUnready string) {
+	v, reason := d.cfg.Command.Verdict(ctx, term), ""
+	switch {
+	case term != "":
+	case time.Since(d.unreadyAt) < wasUnreadyFor:
+		reason = annotations.WasUnready
+	case v.Unready != "":
+		reason = annotations.ContainerFails
+	}
+	if unhealthy != "" && time.Since(d.appStart) < workload.HurryFor {
+		d.health.Hurry()
+	}
+	if unhealthy != "" || !v.Passed {
+		term = ""
+	}
+	if term != d.readyTerm || reason != d.standbyReason {
+		d.readyTerm, d.standbyReason = term, reason
+		d.cfg.OnApp(term, reason)
+	}
+	return cmp.Or(unhealthy, v.Unready)
+}

@@ -1,0 +1,167 @@
+package succession
+
+import "time"
+
+const (
+	// catchUp is how long an unready holder waits if a standby becomes ready before it. Pods that
+	// start or recover together then keep their roles.
+	catchUp = 2 * time.Second
+	// offerGap is how long an offer may be missing although a standby is ready. All standbys share
+	// its key: after a withdrawal, the next one needs an interval to write it, and a reader another.
+	offerGap = 2*longestInterval + time.Second
+	// unreadyWait is how long an unready holder keeps the role if a hand-over is unlikely to help.
+	// It doubles with each hand-over, up to maxDoublings times.
+	unreadyWait  = 5 * time.Minute
+	maxDoublings = 8
+)
+
+// app describes the app and its probe.
+type app struct {
+	ranked   bool          // its readiness decides which candidate is next
+	command  bool          // it runs only while the candidate is active
+	required bool          // the candidate ends its term by itself if the app fails the probe
+	probed   bool          // the sidecar runs the probe itself
+	lag      time.Duration // how long a failing app may still count as ready
+	startup  time.Duration // how long the app may need to start
+}
+
+// advice is what follows from the readiness of the app.
+type advice struct {
+	offer    bool // offer to take over
+	fallback bool // offer as a last resort: the command was unready at the end of an earlier term
+	ask      bool // find out whether another candidate offers
+	yield    bool // contend after all candidates that do not yield
+	handOver bool // step down now
+	tolerate bool // keep the term although a required probe fails, or the role would move from Pod to Pod
+}
+
+// progress says how far the app has come in this term.
+type progress uint8
+
+const (
+	starting progress = iota // a command that has not been ready yet
+	started                  // it has been ready, or does not start with the term
+	worked                   // it has been ready for longer than the lag
+)
+
+// succession says what has become of the role since this candidate's last term began.
+type succession uint8
+
+const (
+	unmoved     succession = iota // no other candidate has held the lease
+	failedProbe                   // like unmoved, and a required probe has ended the term
+	handingOver                   // like unmoved, and the candidate has stepped down for a ready standby
+	moved                         // another candidate has held the lease
+)
+
+// readiness gives the role to a candidate whose app is ready, without the API server. It only ranks
+// the candidates, so it never leaves the lock free (docs/lifecycle.md):
+//
+//   - A ready standby offers to take over, with a short-lived key on the nodes.
+//   - While there is an offer, an unready standby contends after all ready ones.
+//   - While there is an offer, an unready holder steps down.
+type readiness struct {
+	app
+	last       facts
+	since      time.Duration // the last change of the term or of the readiness
+	progress   progress
+	succession succession
+	handOvers  int           // since the app last worked as the holder
+	staleUntil time.Duration // until then, "ready" may be a result from the last term
+	keepUntil  time.Duration // see catchUp
+	yieldUntil time.Duration // see offerGap
+}
+
+func (r *readiness) advise(now time.Duration, f facts) (a advice) {
+	r.record(now, f)
+	readyStandby := f.others != noOffer || now < r.yieldUntil
+	switch {
+	case !r.ranked:
+	case f.term != "":
+		a.tolerate = r.required && r.handOvers > 0
+		endsAnyway := f.retired || f.requiredFailed && !a.tolerate
+		a.ask = !f.ready && !endsAnyway && now >= r.since+r.wait()
+		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
+	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
+		a.ask, a.yield = true, readyStandby
+	case f.contends:
+		passes := f.ready && !f.failing && now >= r.staleUntil
+		available := passes && r.succession != handingOver
+		// A standby's command does not run, so only its last term shows whether it works.
+		failed := r.command && r.handOvers > 0
+		a.offer, a.fallback, a.ask = available && !failed, available && failed, !f.ready || failed
+		a.yield = a.ask && readyStandby
+	}
+	if a.handOver {
+		r.succession, r.handOvers = handingOver, r.handOvers+1
+	}
+	a.yield = a.yield || r.succession == handingOver
+	return a
+}
+
+// wait returns how long an unready holder keeps the role. If its app has not worked since the last
+// hand-over, all Pods may have the same problem, and the role would move from Pod to Pod without
+// end.
+func (r *readiness) wait() time.Duration {
+	if r.progress != starting && r.handOvers == 0 {
+		return 0
+	}
+	return r.startup + unreadyWait<<min(r.handOvers, maxDoublings)
+}
+
+func (r *readiness) record(now time.Duration, f facts) {
+	if f.term != r.last.term || f.ready != r.last.ready {
+		r.since = now
+	}
+	switch f.term {
+	case r.last.term:
+	case "":
+		r.endTerm(now, f.requiredFailed || r.last.requiredFailed)
+	default:
+		r.beginTerm(f.ready)
+	}
+	if f.otherHolder {
+		r.succession = moved
+	}
+	if f.others == offered {
+		r.yieldUntil = now + offerGap
+	}
+	if f.others == noOffer {
+		r.keepUntil = now + catchUp
+	}
+	switch {
+	case !f.ready:
+		r.staleUntil = 0
+	case f.term == "":
+	case now >= r.since+r.lag:
+		r.progress, r.handOvers = worked, 0
+	case r.probed:
+		r.progress = max(r.progress, started)
+	}
+	r.last = f
+}
+
+func (r *readiness) beginTerm(ready bool) {
+	switch {
+	case r.succession == moved && !r.command && !ready:
+		r.handOvers = 0 // the role is not what makes this app unready, so a ready standby can help
+	case r.required && (r.succession == unmoved || r.succession == failedProbe):
+		r.handOvers = 0
+	}
+	r.progress, r.succession = started, unmoved
+	if r.command {
+		r.progress = starting
+	}
+}
+
+func (r *readiness) endTerm(now time.Duration, blocked bool) {
+	switch {
+	case !blocked && !r.command: // some apps are ready only while they lead
+		r.staleUntil = now + r.lag
+	case blocked && r.succession != handingOver:
+		r.succession = failedProbe
+		if r.progress != worked {
+			r.handOvers++
+		}
+	}
+}

@@ -1,0 +1,144 @@
+// Package succession decides who is next, for one candidate: whether it contends, how late, and
+// whether it steps down. It follows the Pod's annotations and the readiness of the app.
+//
+// standing.go has the decision, readiness.go its part that depends on the app, relief.go the part
+// for a holder without a kubelet, ports.go the part for the forwarder's ports, and driver.go the
+// input and output. Mutual exclusion does not depend on this package.
+package succession
+
+import (
+	"strings"
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// facts are the input of one decision.
+type facts struct {
+	pod            orders
+	term           string // empty unless the candidate is active
+	holder         string // the identity of the holder; empty without one
+	otherHolder    bool
+	contends       bool // a standby that could acquire the lease
+	retired        bool // the app shuts down: it may fail its probe and still act
+	podEnds        bool // the Pod is about to end
+	ready          bool
+	requiredFailed bool // a required probe has called the app unhealthy since the last decision
+	failing        bool // the last check failed, even if the app still counts as ready
+	others         offerState
+	relief         offerState // the offer to relieve this candidate
+}
+
+// standing is one decision.
+type standing struct {
+	pause pause
+	end   end
+	rank  int // the priority that applies, from -200 to 0
+	advice
+	relief reliefAdvice
+	// leavePorts makes the forwarder leave the app's ports to another container.
+	leavePorts bool
+}
+
+// pause says who has paused the candidate. Its text is the reason that people read. The candidate
+// itself keeps the orders of the control API, so neither side can end a pause of the other.
+type pause string
+
+const (
+	pausedCopy pause = "paused, because this Pod is a copy of another one: " +
+		"set the annotation " + annotations.Copy + " to " + annotations.CopyContend
+	pausedConflict pause = "paused, because another Pod of the lock has other Redis nodes: " +
+		"see the annotation " + annotations.Conflict
+	pausedLock pause = "paused by podlease pause"
+	pausedPod  pause = "paused by the annotation " + annotations.Paused
+)
+
+// end says whether the term must end now, and why.
+type end uint8
+
+const (
+	endNone    end = iota
+	endPlanned     // a command gets its grace period
+	endRetired     // like endPlanned, because the Pod is being deleted
+	endGivenUp     // like endPlanned, because Kubernetes has given the Pod up
+	endFailed      // the controller has seen a failure: the app gets only the stop budget
+	endUnready     // like endFailed, but the sidecar has seen the failure
+)
+
+// preferenceLasts limits how long the choice of podlease step-down --to applies. Its annotation
+// stays on the Pod if that command is killed.
+const preferenceLasts = 2 * time.Minute
+
+// stateMachine decides for one candidate. It is a plain value without a goroutine or a clock.
+type stateMachine struct {
+	grace       time.Duration // how long a holder may take to end its term
+	forwarding  *Forwarding
+	readiness   readiness
+	relief      relief
+	others      otherContainers
+	last        facts
+	preferUntil time.Duration // the end of the preference from podlease step-down --to
+}
+
+// decide answers three questions, each with one switch.
+func (m *stateMachine) decide(now time.Duration, f facts) (s standing) {
+	asked, place := m.record(now, f)
+	s.advice = m.forwarding.advise(m.readiness.advise(now, f), f, m.readiness.ranked)
+	s.relief = m.relief.advise(now, f)
+	s.yield = s.yield || s.relief.yield
+	s.leavePorts = m.forwarding != nil && m.others.mayNeedPorts(now, f.pod.othersUnready)
+
+	switch { // May the candidate contend?
+	case f.pod.copy:
+		s.pause = pausedCopy
+	case f.pod.conflict:
+		s.pause = pausedConflict
+	case f.pod.paused && f.pod.lockPaused:
+		s.pause = pausedLock
+	case f.pod.paused:
+		s.pause = pausedPod
+	}
+
+	switch { // Must it step down?
+	case asked && strings.HasPrefix(f.pod.stepDown, annotations.StepDownFailed):
+		s.end = endFailed
+	case s.handOver:
+		s.end = endUnready
+	case asked:
+		s.end = endPlanned
+	case s.relief.handOver:
+		s.end = endGivenUp
+	case m.forwarding.stepsDown(f):
+		s.end = endRetired
+	}
+
+	switch { // How late does it contend? With s.yield, it comes after every rank.
+	case place == annotations.TurnFirst:
+		s.rank = 0
+	case place == annotations.TurnLast:
+		s.rank = timing.LowestPriority
+	case f.pod.limit < f.pod.priority:
+		s.rank = f.pod.limit
+	default:
+		s.rank = f.pod.priority
+	}
+	return s
+}
+
+// record returns whether the Pod has a new request to step down, and its place in a hand-over to a
+// chosen Pod. A value that the sidecar finds at its start belongs to an earlier hand-over.
+func (m *stateMachine) record(now time.Duration, f facts) (asked bool, place string) {
+	before := m.last.pod
+	switch {
+	case before.known && f.pod.turn != before.turn:
+		m.preferUntil = now + m.grace + preferenceLasts
+	case f.holder != "" && f.holder != m.last.holder: // the former holder has stopped
+		m.preferUntil = min(m.preferUntil, now+preferenceLasts)
+	}
+	m.last = f
+	if now < m.preferUntil {
+		place, _, _ = strings.Cut(f.pod.turn, " ")
+	}
+	return before.known && f.pod.stepDown != "" && f.pod.stepDown != before.stepDown, place
+}
