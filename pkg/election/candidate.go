@@ -1,9 +1,3 @@
-// Package election runs one candidate of a lock. The candidate contends, renews its lease, drains
-// and steps down. It reports at any time whether it is active.
-//
-// Each call of [Candidate.Leadership] reads the clock and the lease's deadline. So a candidate that
-// was frozen, suspended or cut off until its lease expired is not active when it continues, even
-// before a node replies.
 package election
 
 import (
