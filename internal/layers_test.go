@@ -24,7 +24,8 @@ var replaced = map[string]string{
 }
 
 func TestEachPackageImportsOnlyWhatItsRowAllows(t *testing.T) {
-	rows, used := readLayers(t), map[string]bool{}
+	rows, _ := readLayers(t)
+	used := map[string]bool{}
 	for file, imports := range importsOfFiles(t) {
 		name := strings.TrimPrefix(path.Dir(file), "internal/")
 		allowed, hasRow := rows[name]
@@ -48,6 +49,29 @@ func TestEachPackageImportsOnlyWhatItsRowAllows(t *testing.T) {
 	}
 }
 
+func TestNoProgramLinksWhatItMustNot(t *testing.T) {
+	imports := map[string][]string{}
+	for file, ofFile := range importsOfFiles(t) {
+		imports[module+path.Dir(file)] = append(imports[module+path.Dir(file)], ofFile...)
+	}
+	_, never := readLayers(t)
+	for program, forbidden := range never {
+		linked := []string{module + program}
+		for n := 0; n < len(linked); n++ {
+			for _, imported := range imports[linked[n]] {
+				if matches(forbidden, imported) {
+					t.Errorf("%s links %s through %s, which internal/layers.txt forbids", program, imported, linked[n])
+				} else if !slices.Contains(linked, imported) {
+					linked = append(linked, imported)
+				}
+			}
+		}
+		if len(linked) == 1 {
+			t.Errorf("internal/layers.txt has a row for %s, which is no program: correct or remove it", program)
+		}
+	}
+}
+
 func isProduct(file string) bool {
 	top, _, _ := strings.Cut(file, "/")
 	return slices.Contains([]string{"cmd", "internal", "pkg"}, top) && !strings.HasPrefix(file, "internal/testkit/")
@@ -66,15 +90,19 @@ func matches(patterns []string, imported string) bool {
 	})
 }
 
-// readLayers returns the patterns that each package may import.
-func readLayers(t *testing.T) map[string][]string {
+// readLayers returns the patterns that each package may import, and those that a program never links.
+func readLayers(t *testing.T) (rows, never map[string][]string) {
 	text, err := os.ReadFile("layers.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := map[string][]string{}
+	rows, never = map[string][]string{}, map[string][]string{}
 	for _, row := range regexp.MustCompile(`(?m)^[^#\s].*(\n +.*)*`).FindAllString(string(text), -1) {
 		packages, imports, _ := strings.Cut(row, ":")
+		if program, found := strings.CutSuffix(packages, " never links"); found {
+			never[program] = strings.Fields(imports)
+			continue
+		}
 		for name := range strings.FieldsSeq(packages) {
 			if _, found := rows[name]; found {
 				t.Errorf("internal/layers.txt has two rows for %s: keep one", name)
@@ -82,7 +110,7 @@ func readLayers(t *testing.T) map[string][]string {
 			rows[name] = strings.Fields(imports)
 		}
 	}
-	return rows
+	return rows, never
 }
 
 // importsOfFiles reads the Go files of all modules and all operating systems, except the tests.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 const (
@@ -62,7 +63,7 @@ func elapsed(from, to time.Time) time.Duration {
 // Leadership asks the sidecar for the current leadership. After an error there is no reply, and
 // the process may act only as long as an earlier answer allows.
 func (s Sidecar) Leadership(ctx context.Context) (Leadership, error) {
-	base := strings.TrimSuffix(cmp.Or(s.URL, os.Getenv("PODLEASE_URL"), defaultURL), "/")
+	base := strings.TrimSuffix(cmp.Or(s.URL, os.Getenv(variables.URL), defaultURL), "/")
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	sent := time.Now()

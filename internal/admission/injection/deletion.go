@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // lifecycle returns the hook through which the sidecar learns that the Pod is being deleted: SIGTERM
@@ -30,13 +31,13 @@ func (i *injector) lifecycle() *corev1.Lifecycle {
 // variables, but would refuse the flags.
 func (i *injector) endEnv() (env []corev1.EnvVar) {
 	if i.Grace > 0 {
-		env = append(env, corev1.EnvVar{Name: "PODLEASE_GRACE_PERIOD", Value: fmt.Sprintf("%ds", i.Grace/time.Second)})
+		env = append(env, corev1.EnvVar{Name: variables.GracePeriod, Value: fmt.Sprintf("%ds", i.Grace/time.Second)})
 	}
 	if i.PreStop {
-		env = append(env, corev1.EnvVar{Name: "PODLEASE_PRE_STOP", Value: annotations.True})
+		env = append(env, corev1.EnvVar{Name: variables.PreStop, Value: annotations.True})
 	}
 	if i.OnDelete == annotations.OnDeleteStepDown && !i.Leaving.StepsDown {
-		env = append(env, corev1.EnvVar{Name: "PODLEASE_RETIRE", Value: annotations.True})
+		env = append(env, corev1.EnvVar{Name: variables.Retire, Value: annotations.True})
 	}
 	return env
 }

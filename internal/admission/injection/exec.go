@@ -8,6 +8,7 @@ import (
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // With on-loss: exec, the sidecar or an init container copies the program podlease-exec into a
@@ -40,16 +41,14 @@ func (i *injector) wrapCommand() {
 	i.Explain("command of container %s runs under podlease exec", i.App.Name)
 }
 
-// nameStopSignal uses a variable, because an older podlease exec would refuse the flag.
 func (i *injector) nameStopSignal() {
-	const variable = "PODLEASE_STOP_SIGNAL"
 	name := i.Set.Value(annotations.StopSignal)
 	if l := i.App.Lifecycle; name == "" && l != nil && l.StopSignal != nil {
 		name = string(*l.StopSignal)
 	}
 	if _, ok := signals.Parse(name); ok {
-		i.App.Env = slices.DeleteFunc(i.App.Env, func(e corev1.EnvVar) bool { return e.Name == variable })
-		i.App.Env = slices.Insert(i.App.Env, 0, corev1.EnvVar{Name: variable, Value: name})
+		i.App.Env = slices.DeleteFunc(i.App.Env, func(e corev1.EnvVar) bool { return e.Name == variables.StopSignal })
+		i.App.Env = slices.Insert(i.App.Env, 0, corev1.EnvVar{Name: variables.StopSignal, Value: name})
 	}
 }
 

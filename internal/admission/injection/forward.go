@@ -12,6 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // The forwarder's memory limits its connections, so that it refuses one before it runs out.
@@ -49,8 +50,8 @@ func (i *injector) forwarder() corev1.Container {
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: r.Peer, Protocol: corev1.ProtocolTCP})
 	}
 	if len(shared) > 0 { // an older forwarder ignores a variable, but would refuse the flag
-		c.Env = append(c.Env, corev1.EnvVar{Name: "PODLEASE_SHARED_PORTS", Value: strings.Join(shared, ",")},
-			fromField("PODLEASE_POD_IPS", "status.podIPs"))
+		c.Env = append(c.Env, corev1.EnvVar{Name: variables.SharedPorts, Value: strings.Join(shared, ",")},
+			fromField(variables.PodIPs, "status.podIPs"))
 	}
 	return c
 }
@@ -65,17 +66,17 @@ func withForwarder(sidecar corev1.Container, l podplan.Leaving) corev1.Container
 	if ip := podIP(); !slices.ContainsFunc(sidecar.Env, func(e corev1.EnvVar) bool { return e.Name == ip.Name }) {
 		sidecar.Env = append(sidecar.Env, ip)
 	}
-	set := func(name, value string) { // an older sidecar ignores a variable, but would refuse the flag
+	set := func(name, value string) {
 		sidecar.Env = append(sidecar.Env, corev1.EnvVar{Name: name, Value: value})
 	}
 	switch {
 	case l.WhenReady:
-		set("PODLEASE_ON_RETIRE", "step-down-when-ready")
+		set(variables.OnRetire, "step-down-when-ready")
 	case l.StepsDown:
-		set("PODLEASE_ON_RETIRE", "step-down")
+		set(variables.OnRetire, "step-down")
 	}
 	if l.ReplacedAfterExit {
-		set("PODLEASE_REPLACED_AFTER_EXIT", annotations.True)
+		set(variables.ReplacedAfterExit, annotations.True)
 	}
 	return sidecar
 }

@@ -9,11 +9,8 @@ import (
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
-
-// appProbeVariable sets the sidecar's --app-probe. An older sidecar image ignores the variable, but
-// would refuse the flag.
-const appProbeVariable = "PODLEASE_APP_PROBE"
 
 func (i *injector) appProbe() *corev1.Probe { return originalProbe(i.Pod, i.App.ReadinessProbe) }
 
@@ -50,11 +47,11 @@ func (i *injector) healthEnv() (env []corev1.EnvVar) {
 		if i.requiredProbe() != "" {
 			spec.URL = "" // --app-health has it
 		}
-		env = append(env, corev1.EnvVar{Name: appProbeVariable, Value: escape(spec.String())})
+		env = append(env, corev1.EnvVar{Name: variables.AppProbe, Value: escape(spec.String())})
 	}
 	if i.Exec && i.App != nil {
 		if list := i.podProbes(); len(list) > 0 {
-			env = append(env, corev1.EnvVar{Name: "PODLEASE_POD_PROBES", Value: escape(string(mustJSON(list)))})
+			env = append(env, corev1.EnvVar{Name: variables.PodProbes, Value: escape(string(mustJSON(list)))})
 		}
 	}
 	if len(env) == 0 {

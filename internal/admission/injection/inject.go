@@ -12,6 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // Inject returns the Pod with the sidecar. For a Pod that does not ask for the sidecar, it returns
@@ -102,8 +103,8 @@ func (i *injector) run() Result {
 // addURL gives the other containers the address of the sidecar, unless they already have one.
 func (i *injector) addURL() {
 	for _, c := range podview.OtherContainers(i.Pod) {
-		if !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == urlVariable }) {
-			c.Env = append(c.Env, corev1.EnvVar{Name: urlVariable, Value: i.url()})
+		if !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == variables.URL }) {
+			c.Env = append(c.Env, corev1.EnvVar{Name: variables.URL, Value: i.url()})
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/podview"
 	"github.com/podlease/podlease/internal/pod/probe"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // wrapProbes makes the probes of the user's ordinary containers succeed while no command runs,
@@ -35,7 +36,7 @@ func (i *injector) wrapProbes() {
 		i.wrapProbe(c, c.StartupProbe, graceFlag(startup)) // only the readiness probe lacks this flag
 		i.wrapReadiness(c)
 		if c != i.App && slices.ContainsFunc([]*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe}, wrapped) {
-			setVariable(c, "PODLEASE_ROLE_FROM", i.url())
+			setVariable(c, variables.RoleFrom, i.url())
 			mountTool(c)
 		}
 	}
@@ -48,7 +49,7 @@ func (i *injector) stayReadyDuringStart() {
 	o := podview.Owner(i.Pod)
 	for _, c := range i.ownContainers() {
 		if o != nil && podview.IsKind(o, "apps", "DaemonSet") && wrapped(c.ReadinessProbe) {
-			setVariable(c, "PODLEASE_START_LIMIT", min(podplan.StartLimit(i.Pod), 24*time.Hour).String())
+			setVariable(c, variables.StartLimit, min(podplan.StartLimit(i.Pod), 24*time.Hour).String())
 		}
 	}
 }
@@ -90,12 +91,12 @@ func (i *injector) wrapReadiness(c *corev1.Container) {
 	if !wrapped(c.ReadinessProbe) {
 		return
 	}
-	setVariable(c, "PODLEASE_REPORT_TO", fmt.Sprintf("http://127.0.0.1:%d", i.Set.HTTPPort+1))
-	setVariable(c, "PODLEASE_CONTAINER", c.Name)
+	setVariable(c, variables.ReportTo, fmt.Sprintf("http://127.0.0.1:%d", i.Set.HTTPPort+1))
+	setVariable(c, variables.Container, c.Name)
 	if len(startup) > 0 {
 		timeout := min(podview.SpecOf(c, c.StartupProbe).Timeout(), 10*time.Minute)
-		setVariable(c, "PODLEASE_STARTUP_COMMAND", strings.Join(startup, probe.WordSeparator))
-		setVariable(c, "PODLEASE_STARTUP_TIMEOUT", timeout.String())
+		setVariable(c, variables.StartupCommand, strings.Join(startup, probe.WordSeparator))
+		setVariable(c, variables.StartupTimeout, timeout.String())
 		if !before {
 			c.ReadinessProbe.TimeoutSeconds += int32(timeout.Seconds())
 		}
@@ -154,7 +155,7 @@ func (i *injector) wrapProbe(c *corev1.Container, p *corev1.Probe, flags ...stri
 }
 
 // podIP sets --pod-ip of the sidecar and of podlease exec probe.
-func podIP() corev1.EnvVar { return fromField("PODLEASE_POD_IP", "status.podIP") }
+func podIP() corev1.EnvVar { return fromField(variables.PodIP, "status.podIP") }
 
 // escape keeps a text unchanged where the kubelet expands $(NAME).
 func escape(s string) string { return strings.ReplaceAll(s, "$", "$$") }

@@ -12,11 +12,11 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 const (
-	urlVariable = "PODLEASE_URL"
-	program     = "/podlease-sidecar"
+	program = "/podlease-sidecar"
 	// startSeconds is how long the sidecar may need until it answers.
 	startSeconds = 60
 )
@@ -78,8 +78,8 @@ func (i *injector) restartEnv() []corev1.EnvVar {
 		return nil
 	}
 	return []corev1.EnvVar{
-		{Name: exit.RestartsAppVariable, Value: annotations.True},
-		{Name: "PODLEASE_ORDERS_FILE", Value: "/dev/shm/podlease-orders-$(POD_UID)"},
+		{Name: variables.RestartsApp, Value: annotations.True},
+		{Name: variables.OrdersFile, Value: "/dev/shm/podlease-orders-$(POD_UID)"},
 	}
 }
 
@@ -135,9 +135,9 @@ func (i *injector) env() []corev1.EnvVar {
 		fromField("POD_NAME", "metadata.name"),
 		fromField("POD_NAMESPACE", "metadata.namespace"),
 		fromField("POD_UID", "metadata.uid"),
-		{Name: "PODLEASE_LISTEN", Value: fmt.Sprintf(":%d", i.Set.HTTPPort)},
+		{Name: variables.Listen, Value: fmt.Sprintf(":%d", i.Set.HTTPPort)},
 		i.controlListen(),
-		{Name: "PODLEASE_INJECTED", Value: annotations.True}, // an older sidecar would refuse the flag
+		{Name: variables.Injected, Value: annotations.True},
 		goMemoryLimit(i.Set.Memory),
 	}
 }
@@ -151,7 +151,7 @@ func (i *injector) settingsEnv() (env []corev1.EnvVar) {
 }
 
 func (i *injector) controlListen() corev1.EnvVar {
-	return corev1.EnvVar{Name: "PODLEASE_CONTROL_LISTEN", Value: fmt.Sprintf("127.0.0.1:%d", i.Set.HTTPPort+1)}
+	return corev1.EnvVar{Name: variables.ControlListen, Value: fmt.Sprintf("127.0.0.1:%d", i.Set.HTTPPort+1)}
 }
 
 func fromField(name, path string) corev1.EnvVar {

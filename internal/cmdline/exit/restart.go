@@ -2,9 +2,6 @@ package exit
 
 import "slices"
 
-// RestartsAppVariable is "true" in a sidecar that has the restart rule of on-loss: restart.
-const RestartsAppVariable = "PODLEASE_RESTARTS_APP"
-
 // SparedCodes returns the sidecar's exit codes after which on-loss: restart leaves the app running:
 // a clean shutdown, and an error that comes only before the first term. Settings is not among them,
 // because Go also ends a panic and a fatal error of its runtime with that code.

@@ -15,7 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/cmdline/settings"
-	"github.com/podlease/podlease/internal/sidecar/httpapi"
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
 )
 
 // About describes podlease exec, for its help text.
@@ -175,8 +175,8 @@ func loopback(address string) (host string, port int, err error) {
 	if u.Scheme != "http" || !onlyHost {
 		return "", 0, fmt.Errorf("address %q: want only a scheme, a host and a port", address)
 	}
-	if err := httpapi.CheckLoopback(u.Host); err != nil {
-		return "", 0, err
+	if !sidecarclient.IsLoopback(u.Hostname()) {
+		return "", 0, fmt.Errorf("address %q: want a loopback address", address)
 	}
 	n, err := strconv.ParseUint(u.Port(), 10, 16)
 	return u.Hostname(), int(n), err

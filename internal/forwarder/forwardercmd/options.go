@@ -100,3 +100,9 @@ func (o *options) parseShared(f *settings.Flags) error {
 	}
 	return nil
 }
+
+// Flags returns the forwarder's flags.
+func Flags() *settings.Flags {
+	_, flags := newOptions()
+	return flags
+}

@@ -4,6 +4,7 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 const (
@@ -121,7 +122,7 @@ var table = []Key{
 	},
 	{
 		Name: annotations.OnIneligible, Author: User, Builtin: annotations.OnIneligibleExit,
-		Variable: "PODLEASE_ON_INELIGIBLE",
+		Variable: variables.OnIneligible,
 		Meaning:  "What a new sidecar does if too many Redis nodes are ineligible. An exit keeps the app from starting.",
 		Values:   []string{annotations.OnIneligibleExit, annotations.OnIneligibleWait},
 	},

@@ -172,13 +172,7 @@ func loopbackHost(hostport string) bool {
 	if err != nil {
 		host = hostport
 	}
-	return isLoopback(host)
-}
-
-// isLoopback asks no name server, so a name other than localhost is not loopback.
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || (ip != nil && ip.IsLoopback())
+	return sidecarclient.IsLoopback(host)
 }
 
 // ErrNotLoopback means that other machines could reach an address.
@@ -191,7 +185,7 @@ func CheckLoopback(address string) error {
 	if err != nil {
 		return fmt.Errorf("address %q: %w", address, err)
 	}
-	if !isLoopback(host) {
+	if !sidecarclient.IsLoopback(host) {
 		return fmt.Errorf("address %q: %w", address, ErrNotLoopback)
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/internal/pod/variables"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/service"
@@ -33,7 +34,7 @@ func Run(ctx context.Context, version string, args, env []string, stdout, stderr
 	}
 	code := exit.Report(err, program, log)
 	isSidecar := len(args) == 0 || strings.HasPrefix(args[0], "-") // hooks and people give a subcommand
-	if code == exit.Settings && isSidecar && slices.Contains(env, exit.RestartsAppVariable+"=true") {
+	if code == exit.Settings && isSidecar && slices.Contains(env, variables.RestartsApp+"=true") {
 		keepErrorReadable(ctx, log)
 	}
 	return code

@@ -1,0 +1,33 @@
+// Package variables lists the environment variables with which the webhook configures the programs
+// in a Pod. A new setting is a variable, because users may pin an older image: its program ignores
+// an unknown variable, but refuses to start with an unknown flag.
+package variables
+
+// Each comment names the readers, and a test checks it. A program reads PODLEASE_SOME_NAME through
+// its flag --some-name. A file has that flag, or uses the constant.
+const (
+	AppProbe          = "PODLEASE_APP_PROBE"           // sidecar
+	Container         = "PODLEASE_CONTAINER"           // probe
+	ControlListen     = "PODLEASE_CONTROL_LISTEN"      // sidecar forwarder
+	GracePeriod       = "PODLEASE_GRACE_PERIOD"        // sidecar
+	Injected          = "PODLEASE_INJECTED"            // sidecar
+	Listen            = "PODLEASE_LISTEN"              // sidecar
+	OnIneligible      = "PODLEASE_ON_INELIGIBLE"       // sidecar
+	OnRetire          = "PODLEASE_ON_RETIRE"           // sidecar
+	OrdersFile        = "PODLEASE_ORDERS_FILE"         // sidecar
+	PodIP             = "PODLEASE_POD_IP"              // sidecar forwarder probe
+	PodIPs            = "PODLEASE_POD_IPS"             // forwarder
+	PodProbes         = "PODLEASE_POD_PROBES"          // sidecar
+	PreStop           = "PODLEASE_PRE_STOP"            // sidecar
+	ReplacedAfterExit = "PODLEASE_REPLACED_AFTER_EXIT" // sidecar
+	ReportTo          = "PODLEASE_REPORT_TO"           // probe
+	RestartsApp       = "PODLEASE_RESTARTS_APP"        // internal/sidecar/sidecarcmd/run.go
+	Retire            = "PODLEASE_RETIRE"              // internal/sidecar/sidecarcmd/ask.go
+	RoleFrom          = "PODLEASE_ROLE_FROM"           // probe
+	SharedPorts       = "PODLEASE_SHARED_PORTS"        // forwarder
+	StartLimit        = "PODLEASE_START_LIMIT"         // probe
+	StartupCommand    = "PODLEASE_STARTUP_COMMAND"     // probe
+	StartupTimeout    = "PODLEASE_STARTUP_TIMEOUT"     // probe
+	StopSignal        = "PODLEASE_STOP_SIGNAL"         // exec
+	URL               = "PODLEASE_URL"                 // pkg/fencing/sidecar.go
+)
