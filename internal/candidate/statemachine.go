@@ -46,7 +46,7 @@ type Settings struct {
 	StopBudget    time.Duration
 	Grace         time.Duration // how long a command or a forwarder may finish after a planned end
 	DrainTimeout  time.Duration // how long to wait after Shutdown until the workload has stopped
-	TokenTimeout  time.Duration // how long one FetchToken may take
+	TokenTimeout  time.Duration // a third of the time in which the fencing token must arrive
 	Retry         time.Duration // how long to wait after a failed attempt or a failed FetchToken
 	NativeSidecar bool          // the workload stops before Shutdown, unless an Observed event shows that it runs
 	PreStop       bool          // the app has a preStop hook
@@ -172,7 +172,8 @@ type term struct {
 // longer (rule 13).
 const answerLimit = time.Second
 
-// The candidate asks for a fencing token for tokenTries times the TokenTimeout. Then it does not
+// The candidate asks for a fencing token for tokenTries times the TokenTimeout. One request may use
+// all of that time, because a slow source would fail each shorter one. Then the candidate does not
 // contend for tokenRest, so that another candidate acquires the lease.
 const (
 	tokenTries = 3
@@ -305,7 +306,7 @@ func (m *StateMachine) decideHolding() bool {
 	case m.phase != AwaitingToken || m.now < m.job.until:
 		return false
 	case m.now < m.term.tokenBy:
-		m.start(FetchToken, m.settings.TokenTimeout)
+		m.start(FetchToken, m.term.tokenBy-m.now)
 		return false
 	}
 	m.lossReason, m.retryAt = string(causeNoToken), m.now+tokenRest
@@ -351,7 +352,7 @@ func (m *StateMachine) enter(why cause) {
 	switch m.phase {
 	case AwaitingToken:
 		m.term.tokenBy = m.now + tokenTries*m.settings.TokenTimeout
-		m.start(FetchToken, m.settings.TokenTimeout)
+		m.start(FetchToken, m.term.tokenBy-m.now)
 	case Active:
 		m.activeAt, m.term.reportedStopped = m.now, false // the workload acts now, so an earlier report does not count
 		m.term.finishBy = 0

@@ -20,6 +20,11 @@ const (
 	MinNodeTimeout = time.Millisecond
 )
 
+// LongestWrite is how long podlease waits for a write to the Kubernetes API server. It is that server's
+// own default limit: a request may queue for 15 s, and admission webhooks may take 30 s. With a shorter
+// wait, each try would fail although the server accepts the writes of other clients.
+const LongestWrite = time.Minute
+
 // Never is later than all other times. A state machine that waits only for events wakes at Never.
 const Never = time.Duration(1<<63 - 1)
 

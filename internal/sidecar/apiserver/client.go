@@ -13,6 +13,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"path"
 	"strconv"
 	"time"
 
@@ -73,7 +74,8 @@ func New(host string, cfg *transport.Config) (*Client, error) {
 	return &Client{base: base, http: &http.Client{Transport: rt}}, nil
 }
 
-// Request is one call to the API server.
+// Request is one call to the API server. The server may get it more than once, so a repetition must
+// do no harm.
 type Request struct {
 	Method string
 	// Path has the elements of the path, beginning with "api" or "apis". Do escapes them.
@@ -83,38 +85,46 @@ type Request struct {
 	ContentType, Accept string
 	// Body is sent as JSON. Nil sends none.
 	Body any
-	// BeforeSend is called when the connection exists and the body is about to be sent. Its
-	// error cancels the request. It may be nil.
+	// BeforeSend is called each time that a connection exists and the body is about to be sent. Its
+	// error cancels that sending. It may be nil.
 	BeforeSend func() error
+	// CopyFailed is called when a copy has failed, while the request still waits. It may be nil.
+	CopyFailed func(error)
 }
 
-// Do sends the request and decodes the response into out, unless out is nil. It returns a
-// *StatusError if the API server refused the request. After any other error there was no
-// response, so the API server may or may not have executed the request.
+// Do sends the request and decodes the response into out, unless out is nil. It waits at most for
+// timing.LongestWrite. It returns a *StatusError if the API server refused the request or a copy. After
+// any other error there was no response, so the API server may or may not have executed the request.
 func (c *Client) Do(ctx context.Context, r Request, out any) error {
+	got := c.firstResponse(ctx, r)
+	if got.err != nil || out == nil {
+		return got.err
+	}
+	if err := json.Unmarshal(got.body, out); err != nil {
+		return fmt.Errorf("response of the API server to %s /%s: %w", r.Method, path.Join(r.Path...), err)
+	}
+	return nil
+}
+
+// send sends the request once, on a new connection.
+func (c *Client) send(ctx context.Context, r Request) response {
 	req, err := c.request(ctx, r)
 	if err != nil {
-		return err
+		return response{err: err}
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return fmt.Errorf("no response from the API server: %w", err)
+		return response{err: fmt.Errorf("no response from the API server: %w", err)}
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
-		return fmt.Errorf("incomplete response from the API server: %w", err)
+		return response{err: fmt.Errorf("incomplete response from the API server: %w", err)}
 	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return statusError(resp, body)
+		return response{err: statusError(resp, body)}
 	}
-	if out == nil {
-		return nil
-	}
-	if err := json.Unmarshal(body, out); err != nil {
-		return fmt.Errorf("response of the API server to %s %s: %w", r.Method, req.URL.Path, err)
-	}
-	return nil
+	return response{body: body}
 }
 
 func (c *Client) request(ctx context.Context, r Request) (*http.Request, error) {

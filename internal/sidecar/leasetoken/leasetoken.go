@@ -23,9 +23,6 @@ import (
 // exact, and the rest leaves room to count.
 const maxToken = 1<<53 - 1<<40
 
-// requestTimeout bounds one request to the API server.
-const requestTimeout = time.Second
-
 // Config has the settings of a Source.
 type Config struct {
 	API       *apiserver.Client
@@ -144,8 +141,6 @@ func (l *leaseObject) token() (uint64, error) {
 }
 
 func (s *Source) get(ctx context.Context) (old *leaseObject, found bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	old = &leaseObject{}
 	err = s.cfg.API.Do(ctx, apiserver.Request{Method: http.MethodGet, Path: append(s.path(), s.name)}, old)
 	if r := apiserver.Refused(err); r != nil && r.Code == http.StatusNotFound && r.Reason == "NotFound" {
@@ -155,8 +150,6 @@ func (s *Source) get(ctx context.Context) (old *leaseObject, found bool, err err
 }
 
 func (s *Source) put(ctx context.Context, l *leaseObject, found bool) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	r := apiserver.Request{Method: http.MethodPost, Path: s.path(), ContentType: apiserver.JSON, Body: l}
 	if found {
 		// The sidecar has no right to update Leases: the admission policy would take it for a program

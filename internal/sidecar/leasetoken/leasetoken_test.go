@@ -27,14 +27,22 @@ type fakeAPIServer struct {
 	mu      sync.Mutex
 	version int
 	object  *leaseObject
-	silent  bool // it does not answer
-	status  int  // it answers every request with this status; 0: it works
+	silent  bool          // it does not answer
+	write   time.Duration // how long a write takes
+	status  int           // it answers every request with this status; 0: it works
 }
 
 func (s *fakeAPIServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	var sent leaseObject
 	if req.Body != nil {
 		_ = json.NewDecoder(req.Body).Decode(&sent) // a GET has no body
+	}
+	if req.Method != http.MethodGet {
+		select {
+		case <-req.Context().Done():
+			return nil, req.Context().Err()
+		case <-time.After(s.write):
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,12 +139,22 @@ func TestNextToken(t *testing.T) {
 	}
 }
 
-func TestNextEndsAfterASecondIfTheAPIServerDoesNotAnswer(t *testing.T) {
+func TestNextWaitsForASlowWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if token, err := newSource(t, &fakeAPIServer{write: 5 * time.Second}).Next(t.Context()); token == 0 {
+			t.Errorf("error %v, want a token", err)
+		}
+	})
+}
+
+func TestNextEndsWithItsContextIfTheAPIServerDoesNotAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		token, err := newSource(t, &fakeAPIServer{silent: true}).Next(t.Context())
-		if token != 0 || !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != time.Second {
-			t.Errorf("token %d, error %v after %v, want 0 and DeadlineExceeded after 1s", token, err, time.Since(start))
+		ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+		defer cancel()
+		token, err := newSource(t, &fakeAPIServer{silent: true}).Next(ctx)
+		if token != 0 || !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 6*time.Second {
+			t.Errorf("token %d, error %v after %v, want 0 and DeadlineExceeded after 6s", token, err, time.Since(start))
 		}
 	})
 }

@@ -35,9 +35,7 @@ type deletion struct {
 func (p *Publisher) readDeletion(ctx context.Context) (deletion, error) {
 	for retries := (pace{}); ; {
 		var answer podMetadata
-		request, cancel := context.WithTimeout(ctx, slowPatchTimeout)
-		err := p.cfg.API.Do(request, p.request(slowPatchTimeout, map[string]any{}, nil), &answer)
-		cancel()
+		err := p.cfg.API.Do(ctx, p.request(map[string]any{}), &answer)
 		if err == nil || isGone(err) {
 			return answer.Metadata.deletion, nil
 		}

@@ -1,11 +1,13 @@
 package podstatus
 
 import (
+	"bytes"
 	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,6 +65,13 @@ func (c *fakeCandidate) elect(token uint64) {
 	c.set(election.Leadership{Role: election.Active, FencingToken: token}, time.Hour)
 }
 
+// renew extends the term. As with a real candidate, that closes no channel.
+func (c *fakeCandidate) renew(validFor time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endsAt = time.Now().Add(validFor)
+}
+
 func (c *fakeCandidate) lose() { c.set(election.Leadership{Role: election.Standby}, 0) }
 
 // fakeAPIServer simulates an API server with one Pod.
@@ -71,7 +80,8 @@ type fakeAPIServer struct {
 	labels      map[string]string
 	annotations map[string]string
 	conditions  map[string]string
-	requests    []string // the body of each request, even if it got no reply
+	requests    []string     // the body of each request, even if it got no reply
+	events      atomic.Int32 // how many the server has stored
 	// fault, if not nil, replies in place of the server. If it returns nil, the request gets no
 	// reply.
 	fault func(*http.Request) *http.Response
@@ -123,8 +133,10 @@ func (p *fakeAPIServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	p.requests = append(p.requests, string(body))
 	fault := p.fault
 	p.mu.Unlock()
+	req = req.Clone(req.Context())
+	req.Body = io.NopCloser(bytes.NewReader(body))
 	if fault == nil {
-		return p.apply(req, body), nil
+		return p.apply(req), nil
 	}
 	if resp := fault(req); resp != nil {
 		return resp, nil
@@ -133,8 +145,9 @@ func (p *fakeAPIServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	return nil, req.Context().Err()
 }
 
-func (p *fakeAPIServer) apply(req *http.Request, body []byte) *http.Response {
+func (p *fakeAPIServer) apply(req *http.Request) *http.Response {
 	if req.Method == http.MethodPost {
+		p.events.Add(1)
 		return answer(201, `{}`)
 	}
 	var patch struct {
@@ -143,7 +156,7 @@ func (p *fakeAPIServer) apply(req *http.Request, body []byte) *http.Response {
 			Conditions []struct{ Type, Status string }
 		}
 	}
-	if err := json.Unmarshal(body, &patch); err != nil {
+	if err := json.NewDecoder(req.Body).Decode(&patch); err != nil {
 		return answer(400, err.Error())
 	}
 	p.mu.Lock()

@@ -6,18 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/sidecar/apiserver"
-)
-
-const (
-	// patchTimeout bounds one patch. It is as long as a candidate waits for its label at the end
-	// of a term. After it, the publisher opens a new connection.
-	patchTimeout = time.Second
-	// slowPatchTimeout replaces patchTimeout after the API server has answered 504, or has accepted
-	// the connection and not answered: then it works, but needs more time. It also bounds each
-	// recheck, and each patch of the reason. With patchTimeout, those would fail and be repeated
-	// for as long as the API server is slow.
-	slowPatchTimeout = 4 * time.Second
 )
 
 // The publisher doubles its wait after each failure, from firstRetry to one of these limits.
@@ -33,9 +23,27 @@ const (
 	maxRefused = 30 * time.Second
 )
 
-// recheckAfter says when the publisher repeats a confirmed patch if earlier patches got no reply.
-// An API server that was frozen may apply those late, after the confirmed one.
-var recheckAfter = [...]time.Duration{250 * time.Millisecond, time.Second, 4 * time.Second}
+// A patch without a reply is abandoned, but the API server may still apply it, even after a later one.
+// So the publisher repeats the confirmed patch until that has become impossible. The wait between two
+// such rechecks grows from firstRecheck to maxRecheck.
+const (
+	firstRecheck = 250 * time.Millisecond
+	maxRecheck   = 8 * time.Second
+)
+
+// lateWrite says for how long the API server may apply an abandoned patch.
+type lateWrite struct {
+	possible bool
+	until    time.Time // zero before the next answer: a frozen server starts its limit only when it continues
+}
+
+// confirmed follows the answer to a patch that began at the given time.
+func (w *lateWrite) confirmed(began time.Time) {
+	if w.until.IsZero() {
+		w.until = time.Now().Add(timing.LongestWrite)
+	}
+	w.possible = w.possible && began.Before(w.until)
+}
 
 // pace decides when the next patch is due.
 type pace struct {
@@ -44,34 +52,44 @@ type pace struct {
 	failedState state // the state that the last failed patch had
 	notBefore   time.Time
 	retryAfter  bool // notBefore applies to every state, because the API server asked for it
-	rechecks    int  // the number of entries of recheckAfter that remain
-	recheck     bool // a recheck is due at notBefore
+
+	// A late patch with the wanted state is harmless, and needs no recheck. Otherwise the copies of
+	// each recheck would cause the next one for as long as the API server is slow.
+	abandoned   state     // of the last abandoned patch
+	last, older lateWrite // the patches with that state, and those with earlier ones
+	recheckWait time.Duration
 }
 
-// due returns how long to wait before the next patch, and false if there is nothing to patch.
-func (p *pace) due(want state, agrees bool) (time.Duration, bool) {
-	wait := time.Until(p.notBefore)
+// due returns how long to wait before the next patch.
+func (p *pace) due(want state, agrees bool) time.Duration {
+	needsRecheck := p.older.possible || p.last.possible && p.abandoned != want
 	switch {
-	case agrees && !p.recheck:
-		return 0, false
+	case agrees && !needsRecheck:
+		return timing.Never
 	case agrees, p.failures > 0 && (p.retryAfter || want == p.failedState):
-		return wait, true
+		return time.Until(p.notBefore)
 	}
-	return 0, true
+	return 0
 }
 
-func (p *pace) succeeded() {
-	p.failures, p.retryAfter, p.recheck = 0, false, p.rechecks > 0
-	if p.recheck {
-		p.notBefore = time.Now().Add(recheckAfter[len(recheckAfter)-p.rechecks])
-		p.rechecks--
+func (p *pace) abandon(patched state) {
+	if patched != p.abandoned && p.last.possible {
+		p.older = p.last
 	}
+	p.abandoned, p.last = patched, lateWrite{possible: true}
+}
+
+func (p *pace) succeeded(began time.Time, isRecheck bool) {
+	p.last.confirmed(began)
+	p.older.confirmed(began)
+	p.recheckWait = min(4*p.recheckWait, maxRecheck)
+	if !isRecheck {
+		p.recheckWait = firstRecheck
+	}
+	p.failures, p.retryAfter, p.notBefore = 0, false, time.Now().Add(p.recheckWait)
 }
 
 func (p *pace) failed(want state, err error) {
-	if mayBeApplied(err) {
-		p.rechecks = len(recheckAfter)
-	}
 	// An API server that has just started refuses every client until it has loaded the access
 	// rules. So the first refusal after another kind of failure is retried soon.
 	if code := statusCode(err); code != p.code {

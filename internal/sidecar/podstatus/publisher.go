@@ -19,6 +19,7 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/sidecar/apiserver"
 	"github.com/podlease/podlease/pkg/election"
@@ -32,9 +33,6 @@ var ErrPodGone = errors.New("the Pod is gone")
 
 // errOutdated cancels a patch because the candidate's state has changed.
 var errOutdated = errors.New("the role changed before the patch was sent")
-
-// errSlow marks a timeout on a new connection, which shows that the API server is reachable.
-var errSlow = errors.New("the API server is slow")
 
 // Source is the candidate whose role is published. *election.Candidate implements it.
 type Source interface {
@@ -78,6 +76,7 @@ type Publisher struct {
 	published published
 	pace      pace
 	failures  uint64
+	attempts  int // the failures since the last success
 	lastErr   error
 	gone      bool
 	updated   chan struct{} // closed and replaced when a field above changes
@@ -105,40 +104,34 @@ func (p *Publisher) Run(ctx context.Context, src Source) {
 		// Get the channels before the state, so that no change in between is missed.
 		updated, changed := p.nextUpdate(), src.Changed()
 		lead := src.Leadership()
-		due, pending := p.due(p.stateOf(lead))
-		if pending && due <= 0 {
-			p.publish(ctx, src, lead)
-			continue
+		due, agrees := p.due(p.stateOf(lead))
+		reasonDue := timing.Never
+		if agrees { // the reason waits until the role is published
+			reasonDue = p.reason.due(lead)
 		}
-		if !pending { // the reason waits until the role is published
-			due, pending = p.reason.due(lead)
-		}
-		if pending && due <= 0 {
+		switch {
+		case due <= 0:
+			p.publish(ctx, src, lead, agrees)
+		case reasonDue <= 0:
 			p.publishReason(ctx, src, lead)
-			continue
+		default:
+			sleep(ctx, min(due, reasonDue, untilTermEnds(lead)), updated, changed)
 		}
-		sleep(ctx, sleepTime(lead, due, pending), updated, changed)
 	}
 }
 
-// sleepTime returns the time until the next patch or until time alone ends the term; 0 means no
-// limit.
-func sleepTime(l election.Leadership, due time.Duration, pending bool) time.Duration {
-	if l.Active() && (!pending || l.ValidFor < due) {
+// untilTermEnds returns when time alone ends the term, which closes no channel.
+func untilTermEnds(l election.Leadership) time.Duration {
+	if l.Active() {
 		return max(l.ValidFor, time.Millisecond)
 	}
-	if pending {
-		return due
-	}
-	return 0
+	return timing.Never
 }
 
 func sleep(ctx context.Context, d time.Duration, updated, changed <-chan struct{}) {
 	var timer <-chan time.Time
-	if d > 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		timer = t.C
+	if d != timing.Never {
+		timer = time.After(d)
 	}
 	select {
 	case <-ctx.Done():
@@ -221,121 +214,96 @@ func (p *Publisher) SetApp(readyTerm, standbyReason string) {
 	p.update(func() { p.app.Store(&app{readyTerm, standbyReason}) })
 }
 
-// publish sends one patch and records the result.
-func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leadership) {
-	want := p.stateOf(lead)
-	limit := p.patchTimeout(want)
-	patchCtx, cancel := context.WithTimeout(ctx, limitedBy(limit, lead))
-	defer cancel()
-	if limit > patchTimeout {
-		go p.cancelWhenOutdated(patchCtx, cancel, src, want)
-	}
+// publish sends one patch and records the result. A recheck repeats a patch that is confirmed.
+func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leadership, isRecheck bool) {
+	want, began := p.stateOf(lead), time.Now()
 	before, cost := p.lastPublished(want)
-	var answer podMetadata
-	var connected atomic.Bool
-	err := p.cfg.API.Do(patchCtx, p.request(limit, p.patch(want, before, cost), func() error {
-		connected.Store(true)
-		if err := p.outdated(src, want); err != nil {
-			return err
+	var sent atomic.Int32 // the patch and its copies
+	outdated := func() bool {
+		now := p.stateOf(src.Leadership())
+		if sent.Load() > 0 && want.role != before.role {
+			// A new role is on its way. If each detail started it anew, a flapping probe could keep it
+			// from a slow API server for ever. The next patch has the details.
+			return !now.sameTerm(want)
 		}
-		if want.role != before.role {
+		return now != want
+	}
+	patience := apiserver.Quick // an answer saves the rechecks that follow an abandoned patch
+	if isRecheck {
+		patience = 0
+	}
+	patchCtx, cancel := p.untilOutdated(ctx, src, patience, outdated)
+	defer cancel()
+	request := p.request(p.patch(want, before, cost))
+	request.CopyFailed = func(err error) { p.update(func() { p.countFailure(want, err) }) }
+	request.BeforeSend = func() error {
+		if outdated() {
+			return errOutdated
+		}
+		if sent.Add(1) == 1 && want.role != before.role {
 			p.update(func() { p.published.state = state{} }) // until the reply, the label may have either role
 		}
 		return nil
-	}), &answer)
-	if ctx.Err() != nil && err != nil {
-		return // the API server did not fail: ctx ended
 	}
-	if connected.Load() && errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: %w", errSlow, err)
-	}
-	p.recordResult(want, before, cost, answer, err)
+	var answer podMetadata
+	err := p.cfg.API.Do(patchCtx, request, &answer)
+
+	p.update(func() {
+		if n := sent.Load(); n > 1 || n == 1 && err != nil && mayBeApplied(err) {
+			p.pace.abandon(want)
+		} else if err != nil {
+			p.published.state = before
+		}
+		switch {
+		case err == nil:
+			if p.lastErr != nil {
+				p.cfg.Log.Info("role published after failures", "role", want.role, "attempts", p.attempts+1)
+			}
+			p.lastErr, p.attempts = nil, 0
+			p.published.confirm(want, cost, answer)
+			p.pace.succeeded(began, isRecheck)
+		case patchCtx.Err() != nil, errors.Is(err, errOutdated): // the API server did not fail
+		case isGone(err):
+			p.end(err)
+		default:
+			p.countFailure(want, err)
+			p.pace.failed(want, err)
+		}
+	})
 	if err == nil && want.role != before.role {
 		p.reason.published = reasonKey{}
 	}
 }
 
-// request patches the Pod's status and metadata.
-func (p *Publisher) request(limit time.Duration, patch map[string]any, beforeSend func() error) apiserver.Request {
+// request patches the Pod's status and metadata. Its timeout bounds how late the API server applies it.
+func (p *Publisher) request(patch map[string]any) apiserver.Request {
 	return apiserver.Request{
 		Method:      http.MethodPatch,
 		Path:        []string{"api", "v1", "namespaces", p.cfg.Pod.Namespace, "pods", p.cfg.Pod.Name, "status"},
-		Query:       url.Values{"timeout": {serverLimit(limit).String()}, "fieldManager": {"podlease"}},
+		Query:       url.Values{"timeout": {timing.LongestWrite.String()}, "fieldManager": {"podlease"}},
 		ContentType: apiserver.StrategicMergePatch,
 		Accept:      apiserver.MetadataOnly,
 		Body:        patch,
-		BeforeSend:  beforeSend,
 	}
 }
 
-// outdated returns an error if the candidate's state is no longer that of the patch.
-func (p *Publisher) outdated(src Source, patched state) error {
-	if p.stateOf(src.Leadership()) != patched {
-		return errOutdated
-	}
-	return nil
-}
-
-// limitedBy ends a patch that says active when the term ends.
-func limitedBy(limit time.Duration, lead election.Leadership) time.Duration {
-	if lead.Active() {
-		return min(limit, lead.ValidFor)
-	}
-	return limit
-}
-
-// cancelWhenOutdated cancels a patch as soon as the candidate's state changes.
-func (p *Publisher) cancelWhenOutdated(ctx context.Context, cancel context.CancelFunc, src Source, want state) {
-	for {
-		changed := src.Changed()
-		if p.outdated(src, want) != nil {
-			cancel()
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
-	}
-}
-
-func (p *Publisher) patchTimeout(want state) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	isRecheck := p.published.agrees(want)
-	if isRecheck || errors.Is(p.lastErr, errSlow) || statusCode(p.lastErr) == http.StatusGatewayTimeout {
-		return slowPatchTimeout
-	}
-	return patchTimeout
-}
-
-// serverLimit is the timeout that the API server applies. It is shorter than ours, so that a slow
-// API server can still answer 504.
-func serverLimit(limit time.Duration) time.Duration { return limit - limit/10 }
-
-func (p *Publisher) recordResult(want, before state, cost string, answer podMetadata, err error) {
-	p.update(func() {
-		switch {
-		case errors.Is(err, errOutdated):
-		case err == nil:
-			if p.lastErr != nil {
-				p.cfg.Log.Info("role published after failures", "role", want.role, "attempts", p.pace.failures+1)
+// untilOutdated returns a context that ends when a patch is outdated, but not before patience has passed.
+func (p *Publisher) untilOutdated(
+	ctx context.Context, src Source, patience time.Duration, outdated func() bool,
+) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		sleep(ctx, patience, nil, nil)
+		for ctx.Err() == nil {
+			updated, changed, left := p.nextUpdate(), src.Changed(), untilTermEnds(src.Leadership())
+			if outdated() {
+				return
 			}
-			p.lastErr = nil
-			p.published.confirm(want, cost, answer)
-			p.pace.succeeded()
-		case isGone(err):
-			p.end(err)
-		default:
-			p.failures++
-			p.logFailure(want, err)
-			p.lastErr = err
-			p.pace.failed(want, err)
-			if !mayBeApplied(err) {
-				p.published.state = before
-			}
+			sleep(ctx, left, updated, changed)
 		}
-	})
+	}()
+	return ctx, cancel
 }
 
 // end stops publishing because the Pod is gone. The caller holds p.mu.
@@ -352,13 +320,14 @@ func (p *Publisher) ended() bool {
 	return p.gone
 }
 
-// logFailure logs a failure. If it has the same status code as the last one, only the debug level
-// shows it.
-func (p *Publisher) logFailure(want state, err error) {
+// countFailure counts and logs a failure. If it has the same status code as the last one, only the
+// debug level shows it. The caller holds p.mu.
+func (p *Publisher) countFailure(want state, err error) {
 	log := p.cfg.Log
 	if p.lastErr != nil && statusCode(p.lastErr) == statusCode(err) {
 		log = log.V(1)
 	}
+	p.failures, p.attempts, p.lastErr = p.failures+1, p.attempts+1, err
 	if statusCode(err) == http.StatusForbidden {
 		log.Info("role not published: the Pod's ServiceAccount may not patch pods/status: "+
 			"bind it to the ClusterRole podlease-sidecar",
@@ -368,11 +337,12 @@ func (p *Publisher) logFailure(want state, err error) {
 	log.Info("role not published: the sidecar tries again", "role", want.role, "reason", err.Error())
 }
 
-// due returns how long to wait before the next patch, and false if there is nothing to patch.
-func (p *Publisher) due(want state) (d time.Duration, pending bool) {
+// due returns how long to wait before the next patch, and whether the API server has confirmed want.
+func (p *Publisher) due(want state) (d time.Duration, agrees bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.pace.due(want, p.published.agrees(want))
+	agrees = p.published.agrees(want)
+	return p.pace.due(want, agrees), agrees
 }
 
 // lastPublished returns the last confirmed state, and what the next patch does with the deletion

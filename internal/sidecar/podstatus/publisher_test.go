@@ -113,75 +113,13 @@ func TestSyncEndsInTimeIfTheAPIServerDoesNotAnswer(t *testing.T) {
 	})
 }
 
-// slow is an API server that needs d for a patch, and that follows the timeout of the request.
-func slow(p *fakeAPIServer, d time.Duration) func(*http.Request) *http.Response {
-	return func(req *http.Request) *http.Response {
-		p.mu.Lock()
-		body := p.requests[len(p.requests)-1]
-		p.mu.Unlock()
-		limit, err := time.ParseDuration(req.URL.Query().Get("timeout"))
-		if err != nil {
-			return answer(400, err.Error())
-		}
-		select {
-		case <-req.Context().Done():
-			return nil
-		case <-time.After(min(d, limit)):
-		}
-		if limit < d {
-			return refuse(504, "Timeout", "request did not complete within the allotted timeout")(req)
-		}
-		return p.apply(req, []byte(body))
-	}
-}
-
-func TestSlowAPIServerGetsMoreTime(t *testing.T) {
-	for _, handshake := range []time.Duration{0, 200 * time.Millisecond} { // after the second, a 504 comes too late
-		synctest.Test(t, func(t *testing.T) {
-			p, c := newFakeAPIServer(), newFakeCandidate()
-			p.setHandshake(handshake)
-			p.setFault(slow(p, 3*time.Second))
-			startPublisher(t, p, c, false)
-			c.elect(1)
-			time.Sleep(5 * time.Second)
-			expectRole(t, p, "active")
-		})
-	}
-}
-
-// Otherwise, the sidecars of a cluster would keep an overloaded API server overloaded.
-func TestRequestsEndAlthoughTheAPIServerStaysSlow(t *testing.T) {
-	for _, handshake := range []time.Duration{0, 200 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
-			p, c := newFakeAPIServer(), newFakeCandidate()
-			p.setHandshake(handshake)
-			p.setFault(slow(p, 2*time.Second))
-			c.standby("", "paused")
-			startPublisher(t, p, c, false)
-			time.Sleep(10 * time.Minute)
-			expectRole(t, p, "standby")
-			expectReason(t, p, "paused")
-			if got := p.requestCount(); got != 6 {
-				t.Errorf("%d requests, want 6: a timeout, the role, three rechecks and the reason", got)
-			}
-		})
-	}
-}
-
-func TestPatchWithALongTimeoutEndsWhenTheRoleChanges(t *testing.T) {
+func TestUnansweredPatchEndsWhenTheRoleChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := newFakeAPIServer(), newFakeCandidate()
-		p.setFault(refuse(504, "Timeout", "request did not complete within the allotted timeout"))
+		p.setFault(noReply)
 		c.elect(1)
 		startPublisher(t, p, c, false)
-		synctest.Wait()
-		p.setFault(noReply)
-		time.Sleep(2 * time.Second) // longer than the short timeout
-		requests := p.requestCount()
-		time.Sleep(2 * time.Second)
-		if p.requestCount() != requests {
-			t.Errorf("%d more requests, want one with a long timeout", p.requestCount()-requests)
-		}
+		time.Sleep(4 * time.Second)
 		p.setFault(nil)
 		c.lose()
 		synctest.Wait()
@@ -209,6 +147,7 @@ func TestPublisherRepeatsAPatchAfterUnansweredOnes(t *testing.T) {
 		p.overwriteRole("active") // and another one
 		time.Sleep(5 * time.Second)
 		expectRole(t, p, "standby")
+		time.Sleep(70 * time.Second)
 		n := p.requestCount()
 		time.Sleep(time.Hour)
 		if p.requestCount() != n {

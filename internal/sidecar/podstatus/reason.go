@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -53,8 +54,8 @@ type reason struct {
 	refused     bool          // an admission policy has refused the last write
 }
 
-// due returns how long to wait before the next write, and false if there is nothing to write.
-func (r *reason) due(l election.Leadership) (d time.Duration, pending bool) {
+// due returns how long to wait before the next write.
+func (r *reason) due(l election.Leadership) time.Duration {
 	if next := reasonKeyOf(l); next != r.current {
 		if r.current == r.published {
 			r.latest = time.Now().Add(r.patience)
@@ -62,9 +63,9 @@ func (r *reason) due(l election.Leadership) (d time.Duration, pending bool) {
 		r.current, r.settled = next, time.Now().Add(reasonSettles+rand.N(reasonSettles))
 	}
 	if r.current == r.published && !r.unconfirmed {
-		return 0, false
+		return timing.Never
 	}
-	return min(time.Until(r.settled), time.Until(r.latest)), true
+	return min(time.Until(r.settled), time.Until(r.latest))
 }
 
 func (r *reason) succeeded() {
@@ -85,16 +86,24 @@ func (r *reason) postpone(unconfirmed, policy bool) {
 // publishReason writes the reason and the holder, and nothing else, on the Pod. It stops as soon as
 // there is a new role to publish.
 func (p *Publisher) publishReason(ctx context.Context, src Source, lead election.Leadership) {
-	patchCtx, cancel := context.WithTimeout(ctx, slowPatchTimeout)
+	outdated := func() bool {
+		_, agrees := p.due(p.stateOf(src.Leadership()))
+		return !agrees
+	}
+	patchCtx, cancel := p.untilOutdated(ctx, src, 0, outdated)
 	defer cancel()
-	role := p.stateOf(lead)
-	go p.cancelWhenOutdated(patchCtx, cancel, src, role)
 	annotated := map[string]any{annotations.Reason: annotationOf(lead.Reason)}
 	if !p.reason.refused { // after a rollback of the chart, its policy does not know this annotation
 		annotated[annotations.WaitedFor] = annotationOf(holderPod(lead))
 	}
-	patch := map[string]any{"metadata": map[string]any{"uid": p.cfg.Pod.UID, "annotations": annotated}}
-	err := p.cfg.API.Do(patchCtx, p.request(slowPatchTimeout, patch, func() error { return p.outdated(src, role) }), nil)
+	request := p.request(map[string]any{"metadata": map[string]any{"uid": p.cfg.Pod.UID, "annotations": annotated}})
+	request.BeforeSend = func() error {
+		if outdated() {
+			return errOutdated
+		}
+		return nil
+	}
+	err := p.cfg.API.Do(patchCtx, request, nil)
 	switch {
 	case err == nil:
 		p.reason.succeeded()

@@ -225,7 +225,7 @@ func TestTheReasonPassesThePolicyOfAnOlderChart(t *testing.T) {
 		p, c := newFakeAPIServer(), newFakeCandidate()
 		p.setFault(func(req *http.Request) *http.Response {
 			if body := p.requests[len(p.requests)-1]; !strings.Contains(body, annotations.WaitedFor) {
-				return p.apply(req, []byte(body))
+				return p.apply(req)
 			}
 			return refuse(http.StatusUnprocessableEntity, "Invalid", "denied by a policy")(req)
 		})

@@ -15,8 +15,6 @@ import (
 const (
 	// eventQueue is how many events can wait. When the queue is full, the recorder drops new events.
 	eventQueue = 16
-	// eventTimeout bounds one request. The recorder does not retry.
-	eventTimeout = 2 * time.Second
 	// The recorder sends eventBurst events at once, and then one per eventInterval.
 	eventBurst    = 10
 	eventInterval = 20 * time.Second
@@ -24,8 +22,8 @@ const (
 	repeatWithin = 10 * time.Minute
 )
 
-// Recorder records events on the Pod. They are for people only, so it drops an event that it cannot
-// send soon.
+// Recorder records events on the Pod. They are for people only, so it drops an event whose
+// request fails.
 type Recorder struct {
 	api   *apiserver.Client
 	pod   Pod
@@ -103,8 +101,6 @@ func (r *Recorder) send(ctx context.Context, e datedEvent) {
 		r.log.V(1).Info("event dropped: too many events recently", "kind", e.Kind)
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
-	defer cancel()
 	if err := r.record(ctx, e); err != nil {
 		r.log.V(1).Info("event not recorded", "kind", e.Kind, "reason", err.Error())
 	}

@@ -75,7 +75,7 @@ func TestRepeatedEventIncreasesTheCount(t *testing.T) {
 func TestRecordNeverBlocksAndRequestsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakeAPIServer()
-		p.setFault(noReply)
+		slowServer{write: 500 * time.Millisecond}.install(p)
 		r := record(t, p)
 		begun := time.Now()
 		for range 1000 {

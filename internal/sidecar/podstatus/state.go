@@ -28,6 +28,15 @@ func (p *Publisher) stateOf(l election.Leadership) state {
 	return s
 }
 
+// sameTerm reports whether both states are active in one term, or neither is active.
+func (s state) sameTerm(other state) bool {
+	if s.role != election.Active {
+		return other.role != election.Active
+	}
+	s.reason = other.reason
+	return s == other
+}
+
 // app has the arguments of SetApp.
 type app struct{ readyTerm, standbyReason string }
 
