@@ -10,29 +10,30 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// markTimeout limits all requests for one mark.
-const markTimeout = 5 * time.Second
+// readTimeout limits all reads for one mark, so that no decision rests on old objects.
+const readTimeout = 5 * time.Second
 
 // markIfSafe decides again with objects from the API server. The cache may lag, and it lacks the
 // labels that Services select.
 func (c *Controller) markIfSafe(ctx context.Context, cached *corev1.Pod) error {
-	ctx, cancel := context.WithTimeout(ctx, markTimeout)
+	reading, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	services := &corev1.ServiceList{}
-	if err := c.Live.List(ctx, services, client.InNamespace(cached.Namespace)); err != nil {
+	if err := c.Live.List(reading, services, client.InNamespace(cached.Namespace)); err != nil {
 		return fmt.Errorf("list the Services of namespace %s: %w", cached.Namespace, err)
 	}
-	witnesses, err := c.witnesses(ctx, cached)
+	witnesses, err := c.witnesses(reading, cached)
 	if err != nil {
 		return err
 	}
-	if witnesses, err = c.read(ctx, witnesses...); err != nil {
+	if witnesses, err = c.read(reading, witnesses...); err != nil {
 		return err
 	}
-	pods, err := c.read(ctx, cached)
+	pods, err := c.read(reading, cached)
 	if len(pods) == 0 {
 		return err
 	}
@@ -60,6 +61,8 @@ func (c *Controller) read(ctx context.Context, cached ...*corev1.Pod) (out []*co
 
 // markNotReady leaves the Pod alone if it has changed since the decision.
 func (c *Controller) markNotReady(ctx context.Context, pod *corev1.Pod) error {
+	ctx, cancel := context.WithTimeout(ctx, timing.LongestWrite)
+	defer cancel()
 	node := pod.Spec.NodeName
 	message := fmt.Sprintf("podlease takes the Pod out of its Services, because node %s has missed a heartbeat "+
 		"and does not answer: check that machine", node)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
@@ -14,11 +13,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // requestTimeout limits each wait for the API server.
-const requestTimeout = 10 * time.Second
+const requestTimeout = timing.LongestWrite
 
 // change is a patch for a Pod. A nil value removes a key.
 type change struct {

@@ -16,13 +16,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/podlease/podlease/internal/controller/redisusers"
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 const (
 	usersEvery  = 5 * time.Second // a restarted node gets its users within this time
 	usersRetry  = 2 * time.Second
-	usersBudget = 20 * time.Second // for one update
-	nodeBudget  = 3 * time.Second  // for one node in an update
+	usersBudget = timing.LongestWrite // for one update
+	nodeBudget  = 3 * time.Second     // for one node in an update
 )
 
 // RedisUsersOptions describe a quorum that podlease deploys.

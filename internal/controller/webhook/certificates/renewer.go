@@ -19,6 +19,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 const (
@@ -29,7 +31,7 @@ const (
 	// settle is how long the server waits for the API servers to read a changed configuration,
 	// before it uses the new certificate.
 	settle         = 5 * time.Second
-	refreshTimeout = 5 * time.Second
+	refreshTimeout = timing.LongestWrite
 )
 
 // Renewer keeps the certificate of one server up to date.
