@@ -88,8 +88,10 @@ func (c *Candidate) report(e candidate.Effect) {
 	case candidate.Elected:
 		c.event(Event{LeaderElected, fmt.Sprintf("%s holds the lease on %q", c.opt.Identity, c.cfg.Lock), e.Token})
 	case candidate.Lost:
+		c.reportSecondHolder(e.Token) // first, because LeaderLost may end the process
 		c.event(Event{LeaderLost, "the lease was lost: " + e.Reason, e.Token})
 	case candidate.Released:
+		c.reportSecondHolder(e.Token)
 		text := "the lease was released"
 		if c.abandoned {
 			text = "the lease is left to expire: the locker is closed"
@@ -107,6 +109,16 @@ func (c *Candidate) report(e candidate.Effect) {
 	default:
 		c.cfg.Log.V(1).Info("phase changed", "transition", e.Reason)
 	}
+}
+
+// reportSecondHolder warns if the last lease has ended because of a second holder.
+func (c *Candidate) reportSecondHolder(token uint64) {
+	err := c.lease.Err() // contend sets the next lease only after this term's effects
+	if !errors.Is(err, redlock.ErrSecondHolder) {
+		return
+	}
+	logging.Warn(c.cfg.Log, "two candidates were active: check the data that both wrote", "reason", err.Error())
+	c.event(Event{SecondHolder, err.Error(), token})
 }
 
 func (c *Candidate) event(e Event) {

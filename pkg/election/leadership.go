@@ -127,6 +127,7 @@ const (
 	LeaderElected       EventKind = "LeaderElected"
 	LeaderLost          EventKind = "LeaderLost"
 	LeaderReleased      EventKind = "LeaderReleased"
+	SecondHolder        EventKind = "SecondHolder" // see redlock.ErrSecondHolder
 	RedisQuorumLost     EventKind = "RedisQuorumLost"
 	RedisQuorumRegained EventKind = "RedisQuorumRegained"
 	NodeUnfit           EventKind = "NodeUnfit"

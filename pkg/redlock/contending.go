@@ -27,15 +27,20 @@ type attempt struct {
 }
 
 // contend starts an attempt. A proposal for a fencing token needs the clocks of a quorum. If they
-// are unknown, contend probes the nodes first (rule 16). Its result is that of decide.
+// are unknown, contend probes the nodes first (rule 16). It also does so after a second holder (rule
+// 28). Its result is that of decide.
 func (m *lockStateMachine) contend(now time.Duration, why cause) bool {
 	m.attemptBegan = now
-	if !m.servers.opt.NoFencing && !m.servers.clocksKnown() {
+	switch {
+	case !m.servers.opt.NoFencing && !m.servers.clocksKnown():
 		m.become(stateProbing, causeNoClocks)
-		m.probeAll(now)
-		return true
+	case m.secondHolder() != nil:
+		m.become(stateProbing, causeHadSecond)
+	default:
+		return m.beginAttempt(now, why)
 	}
-	return m.beginAttempt(now, why)
+	m.probeAll(now)
+	return true
 }
 
 func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
@@ -140,7 +145,11 @@ func (m *lockStateMachine) decideProbing(now time.Duration) bool {
 	case !m.once && m.conflictEnds() > now:
 		m.become(stateWatching, causeConflict)
 		return true
+	case now < m.secondHolder().until():
+		m.standby.released = false
+		return m.giveUp(now, causeHasSecond, "a second holder renews its key")
 	}
+	delete(m.servers.secondHolders, m.keys.Lock)
 	return m.beginAttempt(now, causeProbed)
 }
 

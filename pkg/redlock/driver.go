@@ -20,6 +20,8 @@ type outbox struct {
 	// so all requests leave in the order of the steps (rule 12). A stalled node does not delay the
 	// others.
 	busy bool
+	// reconnect says that the node must replace its connections before the next request.
+	reconnect bool
 }
 
 type outgoing struct {
@@ -67,7 +69,7 @@ func (c *Contender) apply(e event, read func(now time.Duration)) bool {
 	if read != nil {
 		read(now)
 	}
-	return l.open > open || len(c.rounds) > 0 || c.wantsTimer() || c.wantsNotices()
+	return l.open > open || m.out.reconnect || len(c.rounds) > 0 || c.wantsTimer() || c.wantsNotices()
 }
 
 // advance steps the state machine, and stores its output for act. It needs the mutex.
@@ -78,6 +80,11 @@ func (c *Contender) advance(now time.Duration, e event) {
 	m.closing = l.ctx.Err() != nil
 	out := m.step(now, e)
 	c.noteLease()
+	if out.reconnect {
+		for i := range l.outboxes {
+			l.outboxes[i].reconnect = true
+		}
+	}
 	if q := c.turn.queue; q != nil {
 		q.post(c, now, &e, out.sends)
 	} else {
@@ -198,7 +205,14 @@ func (l *Locker) write(i int) {
 		return
 	}
 	box.busy = true
-	for len(box.queue) > 0 {
+	for len(box.queue) > 0 || box.reconnect {
+		if box.reconnect {
+			box.reconnect = false
+			l.mu.Unlock()
+			reconnect(l.nodes[i])
+			l.mu.Lock()
+			continue
+		}
 		next := box.queue[0]
 		box.queue = slices.Delete(box.queue, 0, 1)
 		l.mu.Unlock()
@@ -209,6 +223,13 @@ func (l *Locker) write(i int) {
 		l.mu.Lock()
 	}
 	box.busy = false
+}
+
+// reconnect makes a node resolve its name again, if it can: see Node.
+func reconnect(node Node) {
+	if n, ok := node.(interface{ Reconnect() }); ok {
+		n.Reconnect()
+	}
 }
 
 // finish ends a request or a subscription that Close waits for.

@@ -12,6 +12,9 @@ var (
 	ErrNoQuorum = errors.New("no quorum")
 	// ErrLost is wrapped if a lease has ended: it expired, a node has lost it, or it was released.
 	ErrLost = errors.New("lease lost")
+	// ErrSecondHolder is wrapped beside ErrLost if another candidate has held the lock at the same
+	// time. An assumption of the lock is then broken: for example, a name leads to two servers.
+	ErrSecondHolder = errors.New("the lock has a second holder")
 	// ErrHeld is wrapped if another candidate holds the lock.
 	ErrHeld = errors.New("lock is held")
 )

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
@@ -70,14 +71,19 @@ func (m *lockStateMachine) takesPending() bool {
 	return m.count(func(p *peer) bool { return p.take.pending }) > 0
 }
 
-// lose ends the lease for good (rule 9). It does not release the keys, because the workload must
-// stop first (rule 13). The keys stay until eventRelease, or until they expire.
+// lose ends a lease that has too few votes.
 func (m *lockStateMachine) lose(now time.Duration) {
 	why := "it was not renewed in time"
 	if owner, _ := m.topRefuser(); owner != "" {
 		why = "a node holds the key of " + ownerName(owner)
 	}
-	m.err = fmt.Errorf("lock %q: %w: %s", m.lock, ErrLost, why)
+	m.endLease(now, errors.New(why))
+}
+
+// endLease ends the lease for good (rule 9). It does not release the keys, because the workload must
+// stop first (rule 13). The keys stay until eventRelease, or until they expire.
+func (m *lockStateMachine) endLease(now time.Duration, why error) {
+	m.ballot.dead, m.err = true, fmt.Errorf("lock %q: %w: %w", m.lock, ErrLost, why)
 	if m.renewal.running {
 		m.endRenewal(now, ResultLost, m.err)
 	}

@@ -13,6 +13,9 @@ import (
 //
 // An implementation keeps the requests of one key in order: the server never executes a release
 // before a take that was sent earlier, unless the connection broke in between.
+//
+// If a Node has a method Reconnect(), the Locker calls it after [ErrSecondHolder]. It must return at
+// once. Later requests must reach the server that the node's name leads to now.
 type Node interface {
 	// Name names the node in messages and metrics. It is unique within a list.
 	Name() string

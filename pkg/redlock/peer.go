@@ -24,6 +24,7 @@ type peer struct {
 	record       string        // says that the run has succeeded; empty if the node knows of no success
 
 	take     take
+	suspect  suspect // stateHolding
 	releases []pendingRelease
 }
 
@@ -191,6 +192,12 @@ func (m *lockStateMachine) updatePeer(now time.Duration, e event) {
 	p.heardAt, p.err = now, e.err
 	if e.err != nil {
 		return // the last reply stays valid (rule 7)
+	}
+	if m.state == stateHolding {
+		m.checkSuspect(now, &e)
+	}
+	if h := m.secondHolder(); h != nil {
+		h.observe(now, i, r)
 	}
 	p.record = r.Record
 	if r.Owner != p.owner {

@@ -36,8 +36,11 @@ func (m *lockStateMachine) nodes(now time.Duration) []NodeStatus {
 
 // currentHolder returns the holder's token, and when the holder's keys expire. The holder is the
 // candidate whose token was in the last replies of a quorum. If its keys have expired since, there
-// is no holder.
+// is no holder. A second holder needs no quorum of this candidate's nodes (rule 28).
 func (m *lockStateMachine) currentHolder(now time.Duration) (token string, until time.Duration) {
+	if h := m.secondHolder(); now < h.until() {
+		return h.token, h.until()
+	}
 	owner, nodes := m.topOwner()
 	for i := range m.peers {
 		if p := &m.peers[i]; p.owner == owner {

@@ -15,7 +15,7 @@ const noticeReleased = "released"
 // delete it until the node answers, or until the key has expired (rule 12).
 type pendingRelease struct {
 	token   string
-	notice  string        // empty for a withdrawn attempt (rule 11)
+	notice  string        // empty for a withdrawn attempt (rule 11), and beside a second holder (rule 28)
 	take    take          // the last take; a release without a notice waits for its reply
 	err     error         // why the last release failed
 	retries int           // of a release without a notice
@@ -34,7 +34,11 @@ func (m *lockStateMachine) releaseLease(now time.Duration) {
 			m.lose(now)
 		}
 	}
-	if m.state == stateIdle && m.token != "" {
+	switch {
+	case m.state != stateIdle, m.token == "":
+	case m.secondHolder() != nil: // it must get these nodes, or a standby becomes the next second holder
+		m.releaseToken(now, "")
+	default:
 		m.releaseToken(now, noticeReleased)
 	}
 }
@@ -67,7 +71,7 @@ func (m *lockStateMachine) releaseToken(now time.Duration, notice string) {
 func (m *lockStateMachine) forgetToken() {
 	m.token, m.record, m.ballot.dead = "", "", true
 	for i := range m.peers {
-		m.peers[i].take = take{}
+		m.peers[i].take, m.peers[i].suspect = take{}, suspect{}
 	}
 }
 

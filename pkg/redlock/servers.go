@@ -22,7 +22,12 @@ type servers struct {
 	suffix    string    // the same part as text
 	histories []serverHistory
 	fences    map[string]uint64 // the highest fencing token in any reply, by the key of the counter
+
+	secondHolders map[string]*secondHolder // by the key of the lock
 }
+
+// maxRememberedLocks bounds the maps of servers.
+const maxRememberedLocks = 1000
 
 func newServers(names []string, opt Options) servers {
 	info := TokenInfo{Identity: opt.Identity, TTL: opt.TTL, Nodes: len(names)}
@@ -55,7 +60,7 @@ func (s *servers) noticeChannel(key string) int {
 func (s *servers) answered(i int, fenceKey string, sent, now time.Duration, r Reply) {
 	s.histories[i].answer(sent, now, timing.Drift(s.opt.TTL), r)
 	if r.Fence > s.fences[fenceKey] {
-		if len(s.fences) > 1000 { // bounds the memory; an attempt for a forgotten lock may need one more round
+		if len(s.fences) > maxRememberedLocks { // an attempt for a forgotten lock may need one more round
 			clear(s.fences)
 		}
 		s.fences[fenceKey] = r.Fence

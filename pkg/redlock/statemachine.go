@@ -18,14 +18,15 @@ import (
 // The comments cite the rules in docs/architecture.md by their numbers. These files have the parts
 // of the state machine:
 //
-//	contending.go  an attempt to acquire the lease
-//	watching.go    a standby, which waits until the lock may be available
-//	holding.go     renewals, and the end of a lease
-//	releases.go    deleting old tokens on the nodes
-//	run.go         scheduled work that must succeed only once
-//	peer.go        one node: its last replies, and the requests to it
-//	ballot.go      the votes for one token
-//	reasons.go     who holds the lock, and why this candidate does not
+//	contending.go    an attempt to acquire the lease
+//	watching.go      a standby, which waits until the lock may be available
+//	holding.go       renewals, and the end of a lease
+//	secondholder.go  the proof that another candidate holds the lock too
+//	releases.go      deleting old tokens on the nodes
+//	run.go           scheduled work that must succeed only once
+//	peer.go          one node: its last replies, and the requests to it
+//	ballot.go        the votes for one token
+//	reasons.go       who holds the lock, and why this candidate does not
 //
 // These files have what a Locker knows about its nodes from the replies for all locks:
 //
@@ -96,6 +97,8 @@ const (
 	causeNoClocks  cause = "the clocks of a quorum are unknown"
 	causeMustWait  cause = "lower priority, or conflicting settings"
 	causeConflict  cause = "conflicting settings"
+	causeHadSecond cause = "the lock had a second holder"
+	causeHasSecond cause = "the second holder still renews"
 	causeProbed    cause = "all nodes answered the probes, or the node timeout has passed"
 	causeNoAnswers cause = "too few nodes answered the probes"
 	causeFree      cause = "the lock may be available"
@@ -120,10 +123,12 @@ type transition struct {
 var transitions = []transition{
 	{stateIdle, causeWanted, stateContending},
 	{stateIdle, causeNoClocks, stateProbing},
+	{stateIdle, causeHadSecond, stateProbing},
 	{stateIdle, causeMustWait, stateWatching},
 	{stateIdle, causeNoFence, stateIdle},
 	{stateProbing, causeProbed, stateContending},
 	{stateProbing, causeConflict, stateWatching},
+	{stateProbing, causeHasSecond, stateWatching},
 	{stateProbing, causeNoAnswers, stateWatching},
 	{stateProbing, causeOnce, stateIdle},
 	{stateProbing, causeNoFence, stateIdle},
@@ -131,6 +136,7 @@ var transitions = []transition{
 	{stateProbing, causeRan, stateIdle},
 	{stateWatching, causeFree, stateContending},
 	{stateWatching, causeNoClocks, stateProbing},
+	{stateWatching, causeHadSecond, stateProbing},
 	{stateWatching, causeNoFence, stateIdle},
 	{stateWatching, causeLeft, stateIdle},
 	{stateWatching, causeRan, stateIdle},
@@ -201,6 +207,8 @@ type output struct {
 	sends   []send       // in this order at each node (rule 12)
 	rounds  []Round      // for Options.OnRound
 	changes []transition // of the state, to log
+	// reconnect says that the driver must replace its connections before it sends more (rule 28).
+	reconnect bool
 }
 
 func newLockStateMachine(s *servers, lock string, keys Keys) *lockStateMachine {

@@ -113,6 +113,9 @@ func (s *story) about(d *datadriven.TestData, c *testCandidate) error {
 		return err
 	case "link":
 		return s.link(d, c)
+	case "replace":
+		s.world.judge.lenient = true
+		return s.eachNode(d, func(i int) { c.links[i].node = s.world.addNode() })
 	case "freeze":
 		c.freeze()
 	case "thaw":

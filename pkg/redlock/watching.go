@@ -106,7 +106,7 @@ func (m *lockStateMachine) contendAt() time.Duration {
 	if s.vacancy.open {
 		at = min(at, s.vacancy.since)
 	}
-	return max(at+m.lateBy(), s.backoff, m.conflictEnds())
+	return max(at+m.lateBy(), s.backoff, m.conflictEnds(), m.secondHolder().until())
 }
 
 // lateBy returns how long this candidate leaves an available lock to the others. If it yields, that
@@ -141,8 +141,8 @@ func (m *lockStateMachine) freeAt() time.Duration {
 }
 
 // probeNodeAt returns when the state machine must probe a node. It probes once per TTL. It probes
-// more often if the last request failed, or if the settings of the key's owner conflict with this
-// candidate's.
+// more often if the last request failed, if the settings of the key's owner conflict with this
+// candidate's, or while a second holder renews its keys.
 //
 // A new token that blocks the lock may belong to an attempt that withdraws without a notice. So it
 // probes one of these nodes again after one node timeout, and when such an attempt must have ended.
@@ -154,7 +154,7 @@ func (m *lockStateMachine) probeNodeAt(p *peer) time.Duration {
 	switch {
 	case p.probing:
 		return timing.Never
-	case p.err != nil, p.conflict != "":
+	case p.err != nil, p.conflict != "", p.seen && p.heardAt < m.secondHolder().until():
 		return p.heardAt + m.retryInterval(p)
 	case !p.seen:
 		return 0
@@ -244,6 +244,9 @@ func (m *lockStateMachine) onNotice(now time.Duration, i int, n Notice) {
 func (m *lockStateMachine) onReleased(now time.Duration, i, before int) {
 	s := &m.standby
 	m.wasHolder = false
+	if h := m.secondHolder(); h != nil {
+		h.keys[i] = renewedKey{} // the probes before the next attempt check this
+	}
 	if owner, _ := m.topOwner(); owner != "" {
 		s.releasedBy = owner
 	}

@@ -131,6 +131,7 @@ type testCandidate struct {
 // link is a candidate's connection to a node. It keeps the order of requests.
 type link struct {
 	node        *memoryNode
+	answer      *memoryNode // where the node's name leads a new connection; nil if it has not moved
 	oneWay      time.Duration
 	jitter      time.Duration // a message takes up to this much longer
 	cut         bool          // messages are lost
@@ -169,6 +170,7 @@ func (c *testCandidate) start() {
 	names := make([]string, len(c.links))
 	for i := range names {
 		names[i] = fmt.Sprintf("node-%d", i+1)
+		c.followName(i)
 	}
 	c.opt.Identity = c.name
 	c.servers = newServers(names, c.opt)
@@ -241,6 +243,12 @@ func (c *testCandidate) step(e event) {
 			w.tokens[c.stateMachine.token] = fmt.Sprintf("%s#%d", c.name, len(w.tokens)+1)
 		}
 		w.changed(c, t)
+	}
+	if out.reconnect {
+		w.note("%s connects anew", c.name)
+		for i := range c.links {
+			c.followName(i)
+		}
 	}
 	for _, s := range out.sends {
 		c.send(s)
@@ -336,9 +344,10 @@ func (c *testCandidate) transmit(s send, l *link, finish func(Reply, error)) {
 		return
 	}
 	l.lastRequest = max(l.lastRequest, w.now+l.trip(w))
+	node := l.node
 	w.at(l.lastRequest, func() {
-		l.node.whenFree(w, func() {
-			reply, err := l.node.execute(w.now, s.request, func(n Notice) { w.publish(l.node, s.request.Keys, n) })
+		node.whenFree(w, func() {
+			reply, err := node.execute(w.now, s.request, func(n Notice) { w.publish(node, s.request.Keys, n) })
 			if l.cut || l.deaf {
 				return
 			}
@@ -434,10 +443,21 @@ func (w *world) restart(n *memoryNode) {
 			if l.node != n {
 				continue
 			}
+			c.followName(i)
 			c.reconnect(l)
 			if c.channel != "" {
 				c.subscribeAt(i)
 			}
+		}
+	}
+}
+
+// followName moves the connection to node i, if the DNS gives the candidate another server for it.
+func (c *testCandidate) followName(i int) {
+	if l := c.links[i]; l.answer != nil && l.answer != l.node {
+		l.node, l.channel = l.answer, ""
+		if c.channel != "" {
+			c.subscribeAt(i)
 		}
 	}
 }
@@ -546,4 +566,11 @@ func (s *schedule) pop() task {
 
 func (w *world) candidate(name string) *testCandidate {
 	return w.addCandidate(name, w.nodes, w.opt)
+}
+
+// addNode adds a server that no candidate knows yet.
+func (w *world) addNode() *memoryNode {
+	n := newMemoryNode(len(w.nodes), w.now)
+	w.nodes = append(w.nodes, n)
+	return n
 }

@@ -235,6 +235,21 @@ func (n *Node) Connecting() <-chan struct{} {
 	return nil
 }
 
+// Reconnect replaces the node's connections, so that it resolves its name again. Requests that are
+// under way fail, and later ones wait for the new connection. See [redlock.Node].
+func (n *Node) Reconnect() {
+	n.mu.Lock()
+	if n.session != nil {
+		n.session.fail(fmt.Errorf("%w to resolve the name again", errAbandoned))
+	}
+	n.mu.Unlock()
+	n.listening.Lock()
+	defer n.listening.Unlock()
+	if l := n.listener; l != nil && l.conn != nil {
+		l.conn.close()
+	}
+}
+
 // submit writes a call, or queues it.
 func (n *Node) submit(c call, now time.Time) error {
 	if err := checkRequest(c.req); err != nil {
