@@ -36,6 +36,27 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 		expectOneCounter(ctx)
 	}, SpecTimeout(5*timeout))
 
+	It("has a gated manifest in the README, whose only Ready Pod is the active one", smoke, func(ctx context.Context) {
+		follow(ctx, "README.md", "Choose a mode")
+		w := workload{"default", "gated"}
+		DeferCleanup(func(ctx context.Context) { w.kubectl(ctx, "delete", "deployment", w.name) })
+		const columns = `jsonpath={range .items[*]}{.metadata.labels.podlease\.io/role},` +
+			`{.status.conditions[?(@.type=="Ready")].status},{.metadata.name} {end}`
+		var pods []string
+		expectPods := func(active, standby string) {
+			GinkgoHelper()
+			Eventually(func() []string {
+				pods = strings.Fields(w.kubectl(ctx, "get", "pods", "--selector=app=gated", "--output", columns))
+				return pods
+			}).WithContext(ctx).WithTimeout(timeout).WithPolling(time.Second).
+				Should(ConsistOf(HavePrefix("active,True,"+active), HavePrefix("standby,False,"+standby)))
+		}
+		expectPods("gated-", "gated-")
+		first := strings.TrimPrefix(slices.Min(pods), "active,True,")
+		w.kubectl(ctx, "annotate", "pod", first, "podlease.io/step-down=now")
+		expectPods("gated-", first)
+	}, SpecTimeout(3*timeout))
+
 	It("shows two hand-overs in the tutorial", smoke, func(ctx context.Context) {
 		if !strings.Contains(helm(ctx, "list", "--short"), "podlease") { // the tutorial also creates a cluster
 			shell(ctx, "make install")
