@@ -98,6 +98,9 @@ func (c *Contender) acquire(ctx context.Context, how eventKind) (*Lease, error) 
 	if err := c.locker.checkKeys(c.stateMachine.lock, c.stateMachine.keys); err != nil {
 		return nil, err
 	}
+	if err := ctx.Err(); err != nil && c.View().Votes == 0 { // a holder still gets its lease
+		return nil, c.waitError(err)
+	}
 	c.step(event{kind: how})
 	return c.await(ctx)
 }

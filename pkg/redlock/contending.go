@@ -15,7 +15,10 @@ const everyNode = -1
 // attempt is one try to acquire the lease, with a fresh token at all nodes (rule 9).
 type attempt struct {
 	takesBegan time.Duration
-	first      int // the attempt asks only this node until the node votes for it; or everyNode
+	// decisive says that the caller may leave if this attempt fails: it has called TryAcquire, or has
+	// not waited yet. Its rivals may do the same, so the attempt withdraws only if it cannot win.
+	decisive bool
+	first    int // the attempt asks only this node until the node votes for it; or everyNode
 	// releasedBy is the token of the holder whose release started the attempt. Until the release
 	// reaches a node, that node still refuses the attempt (rule 15).
 	releasedBy string
@@ -58,7 +61,7 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 	m.token = m.newToken()
 	m.attempt = attempt{
 		takesBegan: now, first: m.firstNode(now), releasedBy: m.standby.releasedBy, patient: true,
-		retryAt: now + opt.NodeTimeout,
+		retryAt: now + opt.NodeTimeout, decisive: !m.listening,
 		// The old holder releases at all nodes at once. After a few round trips, a node that still
 		// has its key did not get the release.
 		patientUntil: now + min(opt.NodeTimeout, 4*m.servers.roundTrip()+time.Millisecond),
@@ -174,7 +177,7 @@ func (m *lockStateMachine) decideContending(now time.Duration) bool {
 		return false
 	case a.patient && m.due(now, a.patientUntil):
 		m.losePatience(now)
-	case m.due(now, a.takesBegan+attemptTimeouts*m.servers.opt.NodeTimeout):
+	case m.due(now, m.attemptEnds()):
 		return m.withdraw(now, "no reply from a quorum in time")
 	case m.due(now, a.retryAt):
 		a.retryAt = now + m.servers.opt.NodeTimeout
@@ -183,6 +186,16 @@ func (m *lockStateMachine) decideContending(now time.Duration) bool {
 		return false
 	}
 	return true
+}
+
+// attemptEnds returns when the attempt withdraws at the latest. All attempts of one TryAcquire share
+// that time.
+func (m *lockStateMachine) attemptEnds() time.Duration {
+	began := m.attempt.takesBegan
+	if m.once {
+		began = m.callBegan
+	}
+	return began + attemptTimeouts*m.servers.opt.NodeTimeout
 }
 
 // missesVotes reports whether some node did not grant its vote, or no more replies can come.
@@ -223,7 +236,7 @@ func (m *lockStateMachine) wantsVote(now time.Duration, i int) bool {
 // possibleVotes counts the nodes that have voted or may still vote for this attempt.
 //
 // If another candidate has a vote, the attempt does not wait for a node that failed or is late. Its
-// own votes would only keep the other candidate from a quorum.
+// own votes would only keep the other candidate from a quorum. awaits has the exception.
 func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 	rival := m.hasRival(now)
 	votes := 0
@@ -233,7 +246,7 @@ func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 		case now < m.ballot.votes[i].until:
 			votes++
 		case t.outcome == 0:
-			if !rival || m.attempt.patient && t.err == nil && !m.servers.slow(i) {
+			if !rival || m.awaits(i) || m.attempt.patient && t.err == nil && !m.servers.slow(i) {
 				votes++
 			}
 		case t.pending, t.outcome == Late, m.outdated(t):
@@ -241,6 +254,13 @@ func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 		}
 	}
 	return votes
+}
+
+// awaits reports whether a decisive attempt waits for node i, however distant it is. Only a node
+// whose last request failed is not worth that.
+func (m *lockStateMachine) awaits(i int) bool {
+	t := &m.peers[i].take
+	return m.attempt.decisive && t.pending && t.outcome == 0 && m.servers.histories[i].lastErr == nil
 }
 
 // hasRival reports whether a node's vote belongs to another attempt, which may be an old one of
@@ -254,9 +274,10 @@ func (m *lockStateMachine) hasRival(now time.Duration) bool {
 
 // isRival reports whether the token because of which a node refused may still win or hold the
 // lease. The old holder's token is no rival. Neither is that of a failed attempt: if its candidate
-// crashed, its votes stay until they expire.
+// crashed, its votes stay until they expire. A decisive attempt cannot tell that from a rival that
+// has waited for the same silent node.
 func (m *lockStateMachine) isRival(now time.Duration, p *peer) bool {
-	return !m.outdated(&p.take) && !m.ownerHasFailed(now, p)
+	return !m.outdated(&p.take) && (m.attempt.decisive || !m.ownerHasFailed(now, p))
 }
 
 // outdated reports whether a node refused because of the old holder's key. The release of that key
@@ -267,16 +288,19 @@ func (m *lockStateMachine) outdated(t *take) bool {
 
 // wantsToKnowHolder reports whether the attempt waits for more replies although it cannot win. They
 // show whether there is a holder, or whether several candidates split the votes. An attempt without
-// votes blocks no other candidate while it waits. Only TryAcquire waits for late nodes: after split
-// votes, a new attempt elects a holder sooner.
+// votes blocks no other candidate while it waits. Only TryAcquire waits for late nodes, or with votes:
+// after split votes, a new attempt elects a holder sooner.
 func (m *lockStateMachine) wantsToKnowHolder(now time.Duration) bool {
-	if m.ballot.validVotes(now) > 0 || !m.attempt.patient && !m.once {
-		return false
-	}
 	if _, nodes := m.topRefuser(); nodes >= m.ballot.quorum {
 		return false
 	}
-	return m.count(func(p *peer) bool { return p.take.pending && p.take.outcome == 0 }) > 0
+	harmless := (m.attempt.patient || m.once) && m.ballot.validVotes(now) == 0
+	for i := range m.peers {
+		if t := &m.peers[i].take; harmless && t.pending && t.outcome == 0 || m.once && m.awaits(i) {
+			return true
+		}
+	}
+	return false
 }
 
 // topRefuser returns the token because of which most nodes refused this attempt.
@@ -321,15 +345,23 @@ func (m *lockStateMachine) withdraw(now time.Duration, why string) bool {
 	return more
 }
 
-// giveUp waits for the next attempt. After TryAcquire there is none, so it sets the error.
+// giveUp waits for the next attempt. If TryAcquire makes none, giveUp sets the error.
 func (m *lockStateMachine) giveUp(now time.Duration, c cause, why string) bool {
-	if m.once {
+	if m.once && (c != causeWithdrawn || !m.breaksTie(now)) {
 		m.err = m.whyNot(now, why)
 		m.become(stateIdle, causeOnce)
 		return false
 	}
 	m.become(stateWatching, c)
 	return true
+}
+
+// breaksTie reports whether TryAcquire repeats the attempt that it withdraws. The next one must have a
+// whole node timeout: if it withdrew with a quorum on its way, its rivals would report a holder.
+func (m *lockStateMachine) breaksTie(now time.Duration) bool {
+	refusals := m.count(func(p *peer) bool { return p.take.outcome == Held })
+	tie := refusals > 0 && m.view(now).Obstacle == NoObstacle
+	return tie && m.standby.backoff+m.servers.opt.NodeTimeout <= m.attemptEnds()
 }
 
 // attemptResult says how an attempt that did not win ended.
@@ -345,11 +377,16 @@ func (m *lockStateMachine) attemptResult() Result {
 }
 
 // backOff delays the next attempt by a random time (rule 11). The limit doubles with each attempt
-// that fails although there is no holder, from four round trips up to a renew interval.
+// that fails although there is no holder, from four round trips up to a renew interval. TryAcquire
+// has less time.
 func (m *lockStateMachine) backOff(now time.Duration) {
 	s := &m.standby
 	trip := max(m.servers.roundTrip(), 50*time.Microsecond)
-	s.backoff = now + m.randomWait(min(4*trip<<min(s.failures, 12), m.servers.opt.RenewInterval))
+	longest := m.servers.opt.RenewInterval
+	if m.once {
+		longest = m.servers.opt.NodeTimeout / 2
+	}
+	s.backoff = now + m.randomWait(min(4*trip<<min(s.failures, 12), longest))
 	s.failures++
 }
 

@@ -3,7 +3,7 @@
 //
 // A [Locker] knows the nodes. [github.com/podlease/podlease/pkg/redislock.Open] returns one for
 // Redis servers. [Locker.Do] runs a function under a lock. For more control, [Locker.Acquire]
-// waits for a lease, and [Locker.TryAcquire] makes one attempt. [Lease.Keep] renews a lease.
+// waits for a lease, and [Locker.TryAcquire] does not wait. [Lease.Keep] renews a lease.
 // [Lease.Holding] reads the clock and reports whether the lease is still held.
 //
 // # Guarantee

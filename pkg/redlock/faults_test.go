@@ -104,6 +104,13 @@ var processFaults = []fault{
 		s.place().stepDown(s.within(s.opt.TTL))
 		return nil
 	}},
+	{name: "standby makes a single call", weight: 2, do: func(s *simulation) func() {
+		if p := s.place(); !p.frozen && p.stateMachine.state == stateWatching {
+			p.do(event{kind: eventLeave})
+			p.do(event{kind: eventTry})
+		}
+		return nil
+	}},
 	{name: "priority", weight: 1, do: func(s *simulation) func() {
 		p := s.place()
 		p.do(event{kind: eventPriority, priority: -s.rng.IntN(101)})

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,11 +15,15 @@ type judge struct {
 	lenient bool   // the world breaks an assumption, so two candidates may be active
 	highest uint64 // the largest fencing token of any term
 	terms   int
+
+	lastHeld map[string]time.Duration // if lenient: when each token last held the lease
+	proofs   int                      // terms that ended because of a second holder
 }
 
 // activity records when one candidate and its workload may act, in true time.
 type activity struct {
 	token       string        // the token of the current or last lease
+	began       time.Duration // when that lease began
 	activeUntil time.Duration // the candidate is active until then, unless it stops earlier
 	actsUntil   time.Duration // the workload may act until then: it stops within the stop budget
 	ending      bool          // the candidate is no longer active, and waits for its workload to stop
@@ -53,6 +58,9 @@ func (j *judge) check(w *world, c *testCandidate, changes []transition) {
 		if t.to == stateHolding {
 			j.elected(w, c)
 		}
+		if t.when == causeLost && errors.Is(m.err, ErrSecondHolder) {
+			j.proved(w, c)
+		}
 	}
 	if !m.holding(c.stepped) {
 		s.activeUntil = min(s.activeUntil, w.now)
@@ -63,6 +71,9 @@ func (j *judge) check(w *world, c *testCandidate, changes []transition) {
 		j.fail(w, "%s is active again under a lease that ended", c.name)
 	}
 	s.token = m.token
+	if j.lenient {
+		j.lastHeld[m.token] = w.now
+	}
 	if !s.ending {
 		s.activeUntil, s.actsUntil = end, end+m.ballot.stopBudget*98/100 // the clocks run at different rates
 		j.exclusive(w, c)
@@ -77,7 +88,16 @@ func (j *judge) elected(w *world, c *testCandidate) {
 		j.fail(w, "%s has the fencing token %d, want one above %d", c.name, fence, j.highest)
 	}
 	j.highest = max(j.highest, fence)
-	c.activity = activity{}
+	c.activity = activity{began: w.now}
+}
+
+// proved checks that a second holder really held the lease during the term that it ends. While the
+// assumptions hold, there is none (rule 28).
+func (j *judge) proved(w *world, c *testCandidate) {
+	j.proofs++
+	if j.lastHeld[c.stateMachine.secondHolder().token] < c.activity.began {
+		j.fail(w, "%s ends its term although there is no second holder", c.name)
+	}
 }
 
 // exclusive checks that no other candidate, and no other workload, may act beside the active one.

@@ -1011,3 +1011,21 @@ func TestCloseEndsRenewalsAndRejectsCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestAContextThatHasEndedGetsNoLease(t *testing.T) {
+	bubble(t, 3, func(w *world) {
+		a := w.client("a")
+		ctx, cancel := context.WithCancel(w.t.Context())
+		cancel()
+		for name, call := range map[string]func(context.Context, string) (*redlock.Lease, error){
+			"TryAcquire": a.TryAcquire, "Acquire": a.Acquire,
+			"Contender": func(ctx context.Context, lock string) (*redlock.Lease, error) {
+				return a.NewContender(lock).Acquire(ctx)
+			},
+		} {
+			if lease, err := call(ctx, name); lease != nil || !errors.Is(err, context.Canceled) {
+				t.Errorf("%s: lease %v, error %v, want the context's error", name, lease, err)
+			}
+		}
+	})
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/timing"
 )
 
 // memoryNode simulates a Redis node as package redisnode uses it.
@@ -94,6 +96,9 @@ func (n *memoryNode) execute(trueTime time.Duration, req Request, publish func(N
 		r.Outcome = n.release(req, publish)
 	case n.owner != "" && (n.owner != req.Token || req.Op == OpProbe):
 		r.Outcome, r.Owner, r.PTTL = Held, n.owner, (n.expires - now).Truncate(time.Millisecond)
+		if n.expires == timing.Never {
+			r.PTTL = NoExpiry
+		}
 	case req.Op == OpProbe, n.owner == "" && !mature && !req.HaveVote:
 		r.Outcome = Absent
 	case n.owner == "" && req.NotAfter != 0 && r.Time > req.NotAfter:

@@ -4,6 +4,7 @@ package redlock
 const (
 	notExclusive = "active at the same time|may still be stopping|active again under a lease"
 	lostReplies  = "lost its lease although replies were missing"
+	noProof      = "although there is no second holder"
 	twoRuns      = "begins run [0-9]+ again"
 )
 
@@ -161,6 +162,48 @@ var mutants = []mutant{
 	{ // rule 21
 		name: "a run counts as recorded after one node has confirmed it", harm: twoRuns, world: "split-runs",
 		edits: []edit{{file: "run.go", old: `confirmed >= m.ballot.quorum`, new: `confirmed >= 1`}},
+	},
+	{ // rule 28
+		name: "a holder ignores a second holder", harm: "stay holders",
+		world: "epilogue",
+		edits: []edit{{file: "peer.go",
+			old: `m.checkSuspect(now, &e)`, new: ``}},
+	},
+	{ // rule 28
+		name: "late requests prove a second holder", harm: noProof,
+		world: "late",
+		edits: []edit{{file: "secondholder.go",
+			old: ` && s.askedAt >= s.since+explained`, new: ``}},
+	},
+	{ // rule 28
+		name: "a key that stays proves a second holder", harm: noProof,
+		test: "TestOnlyAKeyThatKeepsBeingRenewedEndsALease",
+		edits: []edit{{file: "secondholder.go",
+			old: `s.expiry.renewed(r, other.TTL) && `, new: ``}},
+	},
+	{ // rule 28
+		name: "a former holder keeps its connections", harm: "connection to a replaced server",
+		world: "epilogue",
+		edits: []edit{{file: "secondholder.go",
+			old: `m.out.reconnect = true`, new: ``}},
+	},
+	{ // rule 28
+		name: "a former holder contends beside the second holder", harm: "contends while the second holder",
+		world: "epilogue",
+		edits: []edit{{file: "contending.go",
+			old: `case now < m.secondHolder().until():`, new: `case false:`}},
+	},
+	{ // rule 11
+		name: "a single call does not wait for a distant node", harm: "single call|held lock",
+		world: "epilogue",
+		edits: []edit{{file: "contending.go",
+			old: `decisive: !m.listening`, new: `decisive: false`}},
+	},
+	{ // rule 11
+		name: "a single call gives up after a tie", harm: "too few rounds had a winner",
+		test: "TestSingleCallsThatTieAlmostAlwaysGetAWinner",
+		edits: []edit{{file: "contending.go",
+			old: `tie := refusals > 0`, new: `tie := refusals < 0`}},
 	},
 	// These break an assumption instead of a rule, so they change no source: see TestOtherWorlds.
 	{name: "Go's clock over a suspend", harm: notExclusive, world: "go-clock"},

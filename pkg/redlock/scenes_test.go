@@ -18,6 +18,7 @@ var scenes = []fault{
 	{name: "holder is cut off together with one node", weight: 1, do: cutWithOneNode},
 	{name: "contender gets its last vote in a retry, and is cut off", weight: 1, do: winInRetry},
 	{name: "holder with the longest TTL is cut off, then all nodes restart", weight: 1, do: restartUnderLongLease},
+	{name: "renewals reach one node long after a hand-over", weight: 1, do: renewLate},
 }
 
 // others returns all candidates except p.
@@ -295,6 +296,21 @@ func restartUnderLongLease(s *simulation) func() {
 		o.stepDown(s.within(ttl / 10))
 	}
 	s.later(ttl, "the holder is connected again", func() { h.cutOff(false) })
+	return nil
+}
+
+// renewLate delays the holder's requests to one node, by almost as much as its key there survives. The
+// next holder then sees how that key is renewed.
+func renewLate(s *simulation) func() {
+	h := s.holder()
+	if h == nil {
+		return nil
+	}
+	l, ttl := h.links[s.rng.IntN(s.size)], h.opt.TTL
+	s.alone(3 * ttl)
+	l.oneWay = ttl * 3 / 4
+	s.later(ttl, "the holder steps down", func() { h.stepDown(2 * ttl) })
+	s.later(2*ttl, "its link is fast again", func() { l.oneWay = time.Microsecond })
 	return nil
 }
 

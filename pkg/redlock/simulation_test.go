@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -28,6 +29,8 @@ const simLength = 100 * time.Second
 // setting selects the faults and assumptions of a run.
 type setting struct {
 	favour       string // every second fault is this one
+	nodes        int    // the length of the list of nodes; 0 draws one
+	onlyEpilogue bool   // the run has only single calls and moving names
 	runs         bool   // the candidates do scheduled runs
 	expiring     bool   // idle fencing counters expire
 	mixed        bool   // the TTL is long, and every second candidate has half of it
@@ -51,6 +54,8 @@ var worlds = map[string]setting{
 	"astray":       {favour: "all names lead to one server"},
 	"minority":     {favour: "holder is cut off together with one node"},
 	"retry":        {favour: "contender gets its last vote in a retry, and is cut off"},
+	"late":         {favour: "renewals reach one node long after a hand-over"},
+	"epilogue":     {onlyEpilogue: true},
 	"mixed":        {mixed: true, favour: "holder with the longest TTL is cut off, then all nodes restart"},
 	"noquarantine": {noQuarantine: true},
 	"go-clock":     {goClock: true},
@@ -109,11 +114,12 @@ func newSimulation(seed uint64, set setting) *simulation {
 	if set.swapTwo {
 		s.size = 3
 	}
+	s.size = cmp.Or(set.nodes, s.size)
 	s.world = newWorld(s.size+2, opt, byte(seed))
 	s.judge.lenient = set.wild
 	s.changed = func(c *testCandidate, t transition) {
-		i := slices.IndexFunc(s.places, func(p *place) bool { return p.testCandidate == c })
-		s.at(s.now, func() { s.places[i].onChange(t) })
+		p := s.places[slices.IndexFunc(s.places, func(p *place) bool { return p.testCandidate == c })]
+		s.at(s.now, func() { p.onChange(t) })
 	}
 	for _, n := range s.nodes {
 		n.clock = clock{offset: s.within(2 * time.Second), rate: s.rate()}
@@ -254,6 +260,9 @@ func (p *place) unfreeze() {
 
 // runSeed runs the simulation, ends all faults, and checks the final state.
 func (s *simulation) runSeed() error {
+	if s.set.onlyEpilogue {
+		return s.epilogue()
+	}
 	s.in(s.within(s.opt.TTL), s.strike)
 	if s.set.expiring {
 		s.idleOften()
@@ -271,7 +280,19 @@ func (s *simulation) runSeed() error {
 			return err
 		}
 	}
-	return nil
+	if s.set != (setting{}) {
+		return nil
+	}
+	return s.epilogue()
+}
+
+// epilogue runs the checks that need their own candidates, and an available lock.
+func (s *simulation) epilogue() error {
+	s.calm = true
+	if err := s.checkTries(); err != nil {
+		return err
+	}
+	return s.checkMovedNames()
 }
 
 // heal ends all faults.
@@ -424,7 +445,7 @@ func TestSimulation(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a seed needs little memory
 	began, cpu := time.Now(), cpuTime()
 	var virtual time.Duration
-	terms, seeds := 0, 0
+	terms, proofs, seeds := 0, 0, 0
 	for seed := *simFirst; seed < *simFirst+*simSeeds || time.Since(began) < *simFor; seed++ {
 		s := newSimulation(seed, set)
 		if err := s.runSeed(); err != nil {
@@ -433,10 +454,11 @@ func TestSimulation(t *testing.T) {
 		}
 		virtual += s.now - worldStart
 		terms += s.judge.terms
+		proofs += s.judge.proofs
 		seeds++
 	}
-	t.Logf("%d seeds from %d, %.0f virtual seconds, %d terms, %.0f virtual seconds in a second of CPU",
-		seeds, *simFirst, virtual.Seconds(), terms, virtual.Seconds()/(cpuTime()-cpu).Seconds())
+	t.Logf("%d seeds from %d, %.0f virtual seconds, %d terms, %d second holders, %.0f virtual seconds in a second of CPU",
+		seeds, *simFirst, virtual.Seconds(), terms, proofs, virtual.Seconds()/(cpuTime()-cpu).Seconds())
 }
 
 // TestOtherWorlds runs a few seeds of each world. In a world that breaks an assumption, the judge

@@ -39,7 +39,7 @@ type lockStateMachine struct {
 	lock     string // the name of the lock, for messages
 	keys     Keys
 	state    state
-	once     bool          // the state machine makes only one attempt
+	once     bool          // TryAcquire: the state machine does not wait for a holder
 	delay    time.Duration // how much later a lower priority makes this candidate contend
 	priority int
 	limit    int    // of the priority
@@ -63,6 +63,7 @@ type lockStateMachine struct {
 	renewal renewal // stateHolding
 	record  string  // stateHolding: says that the run has succeeded; empty before
 
+	callBegan    time.Duration     // when the caller began to contend
 	attemptBegan time.Duration     // when the current attempt began, including its probes
 	err          error             // why the state machine neither contends nor holds the lease; else nil
 	tally        map[Result]uint64 // finished attempts; no renewals
@@ -155,7 +156,7 @@ type eventKind uint8
 const (
 	eventTick      eventKind = iota // time passed
 	eventContend                    // the caller wants the lock, and waits for it
-	eventTry                        // the caller wants the lock, but only one attempt
+	eventTry                        // the caller wants the lock, but does not wait for a holder
 	eventLeave                      // the caller stops contending; a lease stays valid
 	eventKeep                       // renew the lease at every renew interval
 	eventLetExpire                  // stop renewing the lease
@@ -319,7 +320,7 @@ func (m *lockStateMachine) become(to state, why cause) {
 		m.ballot.dead, to = true, stateIdle
 	}
 	m.state = to
-	m.listening = to == stateWatching || m.listening && to != stateIdle && to != stateHolding
+	m.listening = to == stateWatching && !m.once || m.listening && to != stateIdle && to != stateHolding
 	if m.listening && m.order == nil {
 		m.order, m.ownChannel = m.servers.order(m.keys.Lock), m.keys.NoticeChannel(m.servers.noticeChannel(m.keys.Lock))
 	}

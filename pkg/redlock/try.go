@@ -6,9 +6,12 @@ import (
 	"fmt"
 )
 
-// TryAcquire makes one attempt. It returns an error that wraps ErrHeld if another candidate holds
-// the lock, and one that wraps ErrNoQuorum if too few nodes answered or may grant a lease, or if
-// candidates split the votes.
+// TryAcquire acquires the lease if the lock is available. It returns an error that wraps ErrHeld if
+// another candidate holds the lock, and one that wraps ErrNoQuorum if too few nodes answered or may
+// grant a lease. If ctx has ended, it sends no request.
+//
+// On an odd number of healthy nodes, one of two concurrent calls wins. If callers split the votes,
+// each tries again, for three node timeouts in all. A tie that lasts gives ErrNoQuorum.
 //
 // The time to connect counts against ctx, not against the node timeout: if the attempt lacks the
 // vote of a node that is still connecting, TryAcquire waits for that node and repeats the attempt.

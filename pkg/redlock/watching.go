@@ -29,13 +29,13 @@ type failure struct {
 	errs   []error // of the nodes
 }
 
-// start contends for the lock. With once it makes only one attempt.
+// start contends for the lock. With once it repeats only attempts that end in a tie.
 func (m *lockStateMachine) start(now time.Duration, once bool) {
 	if m.state != stateIdle {
 		return
 	}
 	m.forgetToken() // a lost lease that was not released expires
-	m.once, m.err, m.standby = once, m.ran(), standby{}
+	m.once, m.callBegan, m.err, m.standby = once, now, m.ran(), standby{}
 	if m.err != nil {
 		return
 	}
@@ -74,6 +74,9 @@ func (m *lockStateMachine) conflictEnds() time.Duration {
 // decideWatching contends when the lock may be available, and probes the nodes whose replies are
 // old.
 func (m *lockStateMachine) decideWatching(now time.Duration) bool {
+	if m.once { // after a tie
+		return m.due(now, m.standby.backoff) && m.contend(now, causeFree)
+	}
 	m.followVacancy(now)
 	if m.due(now, m.contendAt()) {
 		m.standby.vacancy = vacancy{}

@@ -38,6 +38,7 @@ func newWorld(nodes int, opt Options, seed byte) *world {
 	w := &world{
 		now: worldStart, opt: opt.withDefaults(), random: rand.NewChaCha8([32]byte{seed}),
 		tokens: map[string]string{}, changed: func(*testCandidate, transition) {},
+		judge: judge{lastHeld: map[string]time.Duration{}},
 	}
 	for i := range nodes {
 		w.nodes = append(w.nodes, newMemoryNode(i, w.now))
