@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,12 +47,12 @@ func measureContention(ctx context.Context, set settings, rep *report) error {
 		"commands/lock\tsmallest share\t")
 	for _, c := range crowds() {
 		got := map[string]throughput{}
-		for _, lib := range shortLocks() {
-			t, err := c.measure(ctx, set, lib)
-			if err != nil {
-				return fmt.Errorf("%s, %v: %w", lib.name, c, err)
-			}
-			got[lib.name], rep.Contention = t, append(rep.Contention, t)
+		medians, err := c.compare(ctx, set)
+		if err != nil {
+			return err
+		}
+		for _, t := range medians {
+			got[t.Library], rep.Contention = t, append(rep.Contention, t)
 			fmt.Fprintf(w, "%d\t%d × %d\t%s\t%d\t%.0f\t%.1f\t%.0f\t%d\t%.1f\t%.0f%%\t\n", c.Names, c.Processes, c.Goroutines,
 				t.Library, t.Nodes, t.Rate, t.P99, t.Max, t.GaveUp, t.Commands, 100*t.Share)
 		}
@@ -63,6 +64,29 @@ func measureContention(ctx context.Context, set settings, rep *report) error {
 		rep.aim(fmt.Sprint(c, ": redsync's rate / ours"), got["redsync"].Rate/max(got[ourName].Rate, 1), 1/lead)
 	}
 	return w.Flush()
+}
+
+// compare lets the libraries take turns, and returns the run with the median rate of each. Locks on one
+// node only give a scale, so they run once.
+func (c lockCrowd) compare(ctx context.Context, set settings) (medians []throughput, err error) {
+	runs := make([][]throughput, len(shortLocks()))
+	for run := range max(set.runs, 1) {
+		for i, lib := range shortLocks() {
+			if run > 0 && lib.nodes == 1 {
+				continue
+			}
+			t, err := c.measure(ctx, set, lib)
+			if err != nil {
+				return nil, fmt.Errorf("%s, %v: %w", lib.name, c, err)
+			}
+			runs[i] = append(runs[i], t)
+		}
+	}
+	for _, all := range runs {
+		slices.SortFunc(all, func(a, b throughput) int { return cmp.Compare(a.Rate, b.Rate) })
+		medians = append(medians, all[len(all)/2])
+	}
+	return medians, nil
 }
 
 // measure runs the crowd on new servers.
