@@ -91,15 +91,20 @@ func TestServerRefusesCostlyRequests(t *testing.T) {
 			t.Errorf("the server ended with %v", err)
 		}
 	}()
+	large := strings.Repeat("x", 300<<10)
 	for name, tc := range map[string]struct {
 		query, header string
+		body          io.Reader
 		want          int
 	}{
-		"a long query":   {strings.Repeat("%80", 1000), "", http.StatusRequestURITooLong},
-		"a long header":  {"", strings.Repeat("x", 9<<10), http.StatusRequestHeaderFieldsTooLarge},
-		"a usual header": {"", strings.Repeat("x", 1<<10), http.StatusOK},
+		"a long query":   {strings.Repeat("%80", 1000), "", nil, http.StatusRequestURITooLong},
+		"a long header":  {"", strings.Repeat("x", 9<<10), nil, http.StatusRequestHeaderFieldsTooLarge},
+		"a usual header": {"", strings.Repeat("x", 1<<10), nil, http.StatusOK},
+		"a small body":   {"", "", strings.NewReader("{}"), http.StatusOK},
+		"a large body":   {"", "", strings.NewReader(large), http.StatusRequestEntityTooLarge},
+		"many chunks":    {"", "", io.MultiReader(strings.NewReader(large)), http.StatusRequestEntityTooLarge},
 	} {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+"/v1/leadership?"+tc.query, http.NoBody)
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+"/v1/leadership?"+tc.query, tc.body)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -61,6 +63,9 @@ func serve(w http.ResponseWriter, r *http.Request, routes map[string]http.Handle
 		writeProblem(w, http.StatusRequestURITooLong, fmt.Sprintf("the URI has more than %d bytes", maxURI))
 		return
 	}
+	if !discardBody(w, r) {
+		return
+	}
 	route, ok := routes[r.URL.Path]
 	if !ok {
 		writeProblem(w, http.StatusNotFound, notFound(r.URL.Path))
@@ -74,6 +79,26 @@ func serve(w http.ResponseWriter, r *http.Request, routes map[string]http.Handle
 	w.Header().Set("Allow", allowed)
 	text := fmt.Sprintf("method %q is not allowed here: want %s", r.Method, allowed)
 	writeProblem(w, http.StatusMethodNotAllowed, text)
+}
+
+// discardBody reads the body, which no route uses. Go's server notices that a client has gone only
+// after the body's end. If discardBody returns false, it has answered the request.
+func discardBody(w http.ResponseWriter, r *http.Request) bool {
+	if r.ContentLength == 0 {
+		return true
+	}
+	connection := http.NewResponseController(w)
+	_ = connection.SetReadDeadline(time.Now().Add(headerTimeout))
+	_, err := io.Copy(io.Discard, http.MaxBytesReader(w, r.Body, maxBody))
+	switch _, tooLarge := errors.AsType[*http.MaxBytesError](err); {
+	case tooLarge:
+		writeProblem(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body has more than %d bytes: send none", maxBody))
+	case err != nil:
+		writeProblem(w, http.StatusBadRequest, "the body is incomplete: send none")
+	default:
+		_ = connection.SetReadDeadline(time.Time{})
+	}
+	return err == nil
 }
 
 func notFound(path string) string {

@@ -16,10 +16,11 @@ const (
 	idleTimeout   = 10 * time.Second
 	// shutdownTimeout bounds how long open requests may take after the server was stopped.
 	shutdownTimeout = time.Second
-	// maxHeaderBytes and maxURI keep requests cheap, because a client that makes many costly ones uses
+	// These limits keep requests cheap, because a client that makes many costly ones uses
 	// up the CPU with which the sidecar renews the lease. The server of Go allows 4 KiB more headers.
 	maxHeaderBytes = 1
 	maxURI         = 1000
+	maxBody        = 64 << 10
 	// maxConnections limits the open connections from loopback, and those from other addresses.
 	// With both limits reached, a sidecar uses about 10 MiB more memory than without any.
 	maxConnections = 256
