@@ -13,11 +13,11 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/spec"
 )
 
-// checkInterval is the time between two connections to a holder that refuses them.
-const checkInterval = 500 * time.Millisecond
+// The time between two checks grows slowly, because the app may never listen at a port.
+const shortestInterval, longestInterval = 250 * time.Millisecond, 30 * time.Second
 
 // appCheck finds out when another Pod's app is ready, after the start of this Pod's app has failed
-// (rule 27). It connects like a client of a standby, and sends no byte to the app.
+// (rule 27). It asks the holder's forwarder, which does not count it as a client.
 type appCheck struct {
 	cfg    relay.Config
 	serves func(port string)
@@ -54,16 +54,18 @@ func (a *appCheck) stop() {
 
 func (a *appCheck) check(ctx context.Context, holder protocol.Holder, port spec.Port) {
 	greeting := routing.NewGreeting(holder.Term, port.Name)
-	for {
+	for interval := shortestInterval; ; interval = min(interval+interval/20, longestInterval) {
 		tryCtx, cancel := context.WithTimeout(ctx, a.cfg.MaxWait)
-		answer := askPeer(tryCtx, netip.AddrPortFrom(holder.IP, port.Peer), greeting.Hello)
+		answer, reached := askPeer(tryCtx, netip.AddrPortFrom(holder.IP, port.Peer), greeting.Check())
 		cancel()
-		if answer == greeting.Ready {
+		// A holder that is too old or too full to answer gets no further check. Most apps can start beside
+		// the forwarder's connections, so refusing clients for the holder's whole term would cost more.
+		if reached && answer != routing.NotYet {
 			a.serves(port.Name)
 			return
 		}
 		select {
-		case <-time.After(checkInterval):
+		case <-time.After(interval):
 		case <-ctx.Done():
 			return
 		}

@@ -55,7 +55,8 @@ func (n *notifier) notify(ctx context.Context, ip netip.Addr, notice string) {
 	for try, noted := 0, false; try < noticeTries && !noted && ctx.Err() == nil; try++ {
 		tryCtx, cancel := context.WithTimeout(ctx, noticeInterval)
 		peer := netip.AddrPortFrom(ip, n.cfg.Ports[try%len(n.cfg.Ports)].Peer)
-		noted = askPeer(tryCtx, peer, notice) == routing.Noted
+		answer, _ := askPeer(tryCtx, peer, notice)
+		noted = answer == routing.Noted
 		if !noted {
 			<-tryCtx.Done()
 		}
@@ -63,17 +64,18 @@ func (n *notifier) notify(ctx context.Context, ip netip.Addr, notice string) {
 	}
 }
 
-// askPeer sends a hello or a notice to another forwarder. After an error, the answer is short or empty.
-func askPeer(ctx context.Context, to netip.AddrPort, line string) string {
+// askPeer sends a check or a notice to another forwarder. reached says that the peer has answered, or
+// has rejected the line.
+func askPeer(ctx context.Context, to netip.AddrPort, line string) (answer string, reached bool) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err != nil {
-		return ""
+		return "", false
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if _, err := io.WriteString(conn, line); err != nil {
-		return ""
+		return "", false
 	}
-	answer, _ := io.ReadAll(io.LimitReader(conn, routing.GreetingSize))
-	return string(answer)
+	text, _ := io.ReadAll(io.LimitReader(conn, routing.GreetingSize))
+	return string(text), ctx.Err() == nil
 }

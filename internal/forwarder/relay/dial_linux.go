@@ -154,6 +154,7 @@ func (r *Relay) requeue(c *connection) {
 // reroute makes a port follow a new route.
 func (r *Relay) reroute(p *port, before, route routing.Route) {
 	p.greeting, p.failure, p.retryAt = routing.NewGreeting(route.Term, p.Name), nil, 0
+	r.endCheck(p)
 	for c := range p.each(dialing) {
 		r.requeue(c)
 	}

@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"errors"
 	"iter"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,7 +27,8 @@ type port struct {
 	greeting routing.Greeting  // for the present route
 	failure  error             // of the last dial on the present route
 	retryAt  time.Duration
-	stalls   int // consecutive dials for which the app had no room
+	stalls   int     // consecutive dials for which the app had no room
+	check    *socket // the dial of checkApp, or nil
 	stats    protocol.PortStats
 }
 
@@ -60,10 +62,10 @@ type listener struct {
 // accept accepts a batch of connections, and reports whether more may wait.
 func (r *Relay) accept(l listener) (more bool) {
 	for range batch {
-		fd, _, err := unix.Accept4(int(l.socket), unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		s, err := l.accept()
 		switch {
 		case err == nil:
-			r.admit(l, socket(fd))
+			r.admit(l, s)
 		case errors.Is(err, unix.EAGAIN):
 			return false
 		case !errors.Is(err, unix.ECONNABORTED):
@@ -110,14 +112,21 @@ func (r *Relay) readHello(c *connection) {
 	case r.decision.Route.Target.Local() && line == c.port.greeting.Hurry():
 		r.stateMachine.Hurry()
 		r.enter(c, queued)
+	case strings.HasPrefix(line, routing.CheckPrefix):
+		r.answer(c, r.checkApp(c.port, line))
 	case r.stateMachine.Note(r.now, line):
-		c.client.sendLine(routing.Noted)
-		c.client.deliverAfterClose()
-		r.close(c)
+		r.answer(c, routing.Noted)
 		r.poller.wake() // for the next decision
 	default:
 		r.reject(c)
 	}
+}
+
+// answer ends a connection of another forwarder that brings no client.
+func (r *Relay) answer(c *connection, line string) {
+	c.client.sendLine(line)
+	c.client.deliverAfterClose()
+	r.close(c)
 }
 
 func (r *Relay) reject(c *connection) {

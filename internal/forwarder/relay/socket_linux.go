@@ -50,7 +50,25 @@ func listenAt(ctx context.Context, address string) (*os.File, error) {
 	return ln.(*net.TCPListener).File()
 }
 
-// configure sets the options of all connections. Accepted sockets inherit them.
+// accept returns the next connection of a listening socket, with the options of configure. On Linux it
+// inherits them, which saves five system calls. Under gVisor it does not.
+func (s socket) accept() (socket, error) {
+	fd, _, err := unix.Accept4(int(s), unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+	if err != nil {
+		return 0, err
+	}
+	accepted := socket(fd)
+	if linger, err := unix.GetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER); err == nil && linger.Onoff != 0 {
+		return accepted, nil
+	}
+	if err := accepted.configure(); err != nil {
+		accepted.reset()
+		return 0, err
+	}
+	return accepted, nil
+}
+
+// configure sets the options of all connections.
 //
 // With a linger time of 0, closing a socket discards its unsent bytes and sends a reset, also when
 // the process is killed. So the app gets nothing late, and a cut stream never looks complete.

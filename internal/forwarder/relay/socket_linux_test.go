@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"errors"
 	"io"
 	"net"
 	"testing"
@@ -34,5 +35,32 @@ func TestASparePortCanBeUsedAgainAtOnce(t *testing.T) {
 	}
 	if len(uses) > 10 {
 		t.Errorf("20 connections used the ports %v, want the same ones again", uses)
+	}
+}
+
+// The listener has no options to pass on, as under gVisor.
+func TestACutConnectionIsResetWithoutInheritedOptions(t *testing.T) {
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	client, err := net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	file, err := ln.File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	s, err := socket(file.Fd()).accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.reset()
+	if _, err := io.ReadAll(client); !errors.Is(err, unix.ECONNRESET) {
+		t.Errorf("the client's stream ends with %v, want a reset", err)
 	}
 }

@@ -20,3 +20,6 @@ func (m *StateMachine) Avoids(port string) bool { return m.ports.Failed && !m.se
 
 // Serves records that the app of any Pod has accepted a connection at this port.
 func (m *StateMachine) Serves(port string) { m.served[port] = true }
+
+// Served reports whether Serves was called for this port since this Pod's last term began.
+func (m *StateMachine) Served(port string) bool { return m.served[port] }

@@ -12,6 +12,10 @@ const (
 	GreetingSize = 50
 	// Full is the answer of a forwarder that has reached its limit of connections.
 	Full = "podlease/1 limit 00000000000000000000000000000000\n"
+	// CheckPrefix begins each Greeting.Check.
+	CheckPrefix = "podlease/1 check "
+	// NotYet answers a check if no app is known to accept connections at the port.
+	NotYet = "podlease/1 later 00000000000000000000000000000000\n"
 )
 
 // Greeting is what two forwarders exchange before the first byte of the client. The standby sends
@@ -31,3 +35,7 @@ func NewGreeting(term, port string) Greeting {
 // Hurry replaces Hello if the client has waited for StateMachine.Patience. An older forwarder
 // rejects it.
 func (g Greeting) Hurry() string { return strings.Replace(g.Hello, "hello", "hurry", 1) }
+
+// Check asks whether the app accepts connections. No client follows, and the answer is Ready or NotYet.
+// An older forwarder rejects it.
+func (g Greeting) Check() string { return strings.Replace(g.Hello, "hello", "check", 1) }
