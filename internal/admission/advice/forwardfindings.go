@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -152,8 +151,8 @@ func (w Workload) hiddenStandbys(c Cluster) (out []podplan.Finding) {
 // unreadyClients finds a Service that reaches an unready app on purpose. Such an app may become ready
 // only through a request, but the forwarder passes none before the app is ready.
 func (w Workload) unreadyClients(c Cluster) (out []podplan.Finding) {
-	health := cmp.Or(w.Template.Annotations[annotations.AppHealth], annotations.Auto)
-	if health != annotations.Auto || w.App == nil || w.App.ReadinessProbe == nil {
+	health := w.Template.Annotations[annotations.AppHealth]
+	if !annotations.FollowsProbes(health) || w.App == nil || w.App.ReadinessProbe == nil {
 		return nil
 	}
 	for _, s := range w.Services(c) {

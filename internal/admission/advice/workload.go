@@ -151,7 +151,7 @@ func (w Workload) pod() *corev1.Pod {
 func (w Workload) withoutProbe() []podplan.Finding {
 	set := w.Template.Annotations
 	endless := w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
-	followsProbe := set[annotations.AppHealth] == "" || set[annotations.AppHealth] == annotations.Auto
+	followsProbe := annotations.FollowsProbes(set[annotations.AppHealth])
 	hasProbe := w.App != nil && w.App.ReadinessProbe != nil
 	if !endless || !followsProbe || w.Exec || hasProbe {
 		return nil

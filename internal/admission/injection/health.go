@@ -29,7 +29,7 @@ func (i *injector) requiredProbe() string {
 // appHealth returns the value of the sidecar's --app-health, or an empty string.
 func (i *injector) appHealth() string {
 	h := i.Set.AppHealth
-	if isAddress := h != annotations.Auto && h != annotations.Off; isAddress && !i.Exec {
+	if isAddress := !annotations.FollowsProbes(h) && h != annotations.Off; isAddress && !i.Exec {
 		return h
 	}
 	address := i.requiredProbe()
@@ -44,6 +44,9 @@ func (i *injector) healthEnv() (env []corev1.EnvVar) {
 	if i.FollowsProbes && slices.ContainsFunc(podview.OtherContainers(i.Pod), i.canBeUnready) {
 		spec := podview.SpecOf(i.App, i.appProbe())
 		spec.From = i.probeSources()
+		if i.Exec && i.Set.AppHealth != annotations.AppHealthStrict {
+			spec.Lenient, spec.Liveness = true, i.App.LivenessProbe != nil
+		}
 		if i.requiredProbe() != "" {
 			spec.URL = "" // --app-health has it
 		}

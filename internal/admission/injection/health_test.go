@@ -59,9 +59,27 @@ func TestEveryKindOfProbeReachesTheSidecar(t *testing.T) {
 			if required {
 				want.URL = ""
 			}
+			want.Lenient = onLoss == "exec"
 			if got := env(c, "PODLEASE_APP_PROBE"); got != want.String() {
 				t.Errorf("%s, %s: got %s, want %s", fields, onLoss, got, want)
 			}
+		}
+	}
+}
+
+func TestTheSidecarLearnsHowToTreatAnUnreadyCommand(t *testing.T) {
+	for _, tt := range []struct{ liveness, health, onLoss, want string }{
+		{"null", "auto", "exec", `{"lenient":true}`},
+		{"{exec: {command: [check]}}", "auto", "exec", `{"lenient":true,"liveness":true}`},
+		{"{tcpSocket: {host: db, port: 80}}", "auto", "exec", `{"lenient":true,"liveness":true}`},
+		{"{grpc: {port: 80}}", "strict", "exec", `{}`},
+		{"{grpc: {port: 80}}", "strict", "none", `{}`},
+		{"{grpc: {port: 80}}", "auto", "none", `{}`},
+	} {
+		c := sidecar(t, probed(t, "readinessProbe: {exec: {command: [check]}}, livenessProbe: "+tt.liveness,
+			"app-health", tt.health, "on-loss", tt.onLoss))
+		if got := env(c, "PODLEASE_APP_PROBE"); got != tt.want || hasArg(c, "--app-health="+tt.health) {
+			t.Errorf("%+v: got %s, and the arguments %q", tt, got, c.Args)
 		}
 	}
 }

@@ -83,5 +83,5 @@ func (o Outline) AppName() string {
 func (p *Plan) followsProbes() bool {
 	policy := p.Pod.Spec.RestartPolicy
 	ends := p.RunID != "" || policy == corev1.RestartPolicyNever || policy == corev1.RestartPolicyOnFailure
-	return p.App != nil && p.Set.AppHealth == annotations.Auto && (!p.Exec || !ends)
+	return p.App != nil && annotations.FollowsProbes(p.Set.AppHealth) && (!p.Exec || !ends)
 }

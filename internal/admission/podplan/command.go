@@ -67,7 +67,7 @@ func (p *Plan) missingCommand() *field.Error {
 // checkNoHealth refuses a health address. The app does not run on a standby, so the check would
 // fail and the standby would never contend.
 func (p *Plan) checkNoHealth() {
-	if h := p.Set.AppHealth; h != annotations.Auto && h != annotations.Off {
+	if h := p.Set.AppHealth; !annotations.FollowsProbes(h) && h != annotations.Off {
 		p.invalid(annotations.AppHealth, h, fmt.Sprintf(
 			"does not work with %s, because the app does not run on a standby: use %q or %q",
 			p.Setting(annotations.OnLoss), annotations.Auto, annotations.Off))

@@ -31,7 +31,7 @@ var cachedAnnotations = []string{
 	annotations.Lowered, annotations.FencingToken, annotations.ActiveSince, annotations.DeletionCost,
 	annotations.PriorityLimit, annotations.SavedPriority, annotations.LockPaused, annotations.Unready, annotations.Copy,
 	annotations.SameAs, annotations.Conflict, annotations.SavedPaused, annotations.AskedIn, annotations.Trial,
-	annotations.WaitedFor, annotations.Relieve,
+	annotations.WaitedFor, annotations.Relieve, annotations.EarlyExit,
 }
 
 // cachedConditions are the conditions that the controllers read.
@@ -186,7 +186,7 @@ func trimContainer(s corev1.ContainerStatus) corev1.ContainerStatus {
 func trimState(s corev1.ContainerState) corev1.ContainerState {
 	if t := s.Terminated; t != nil {
 		return corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: t.ExitCode,
-			FinishedAt: t.FinishedAt}}
+			StartedAt: t.StartedAt, FinishedAt: t.FinishedAt}}
 	}
 	return corev1.ContainerState{Running: s.Running}
 }

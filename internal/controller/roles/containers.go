@@ -2,11 +2,13 @@ package roles
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/lease/timing"
+	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -84,6 +86,25 @@ func (c candidate) startedAt() time.Time {
 func (c candidate) mayNeedApp() bool {
 	starts := func(s corev1.ContainerStatus) bool { return !s.Ready && lastEnd(s) == nil }
 	return c.contends() && c.app.ready && !slices.ContainsFunc(c.Status.ContainerStatuses, starts)
+}
+
+// earlyExit is how soon after its start a container exits if its port is in use.
+const earlyExit = time.Minute
+
+// lastEarlyExit returns the value of podlease.io/early-exit. Only a forwarder beside a command needs it.
+func lastEarlyExit(pod *corev1.Pod) (at string) {
+	if !podview.RequiresCommand(pod) || pod.DeletionTimestamp != nil {
+		return pod.Annotations[annotations.EarlyExit]
+	}
+	injected, _ := podview.ReadStatus(pod.Annotations)
+	watched := strings.Split(injected.Verdicts.Always, ",")
+	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		other := s.Name != injected.App && slices.Contains(watched, s.Name)
+		if end := lastEnd(s); other && end != nil && end.FinishedAt.Sub(end.StartedAt.Time) <= earlyExit {
+			at = max(at, endTime(end))
+		}
+	}
+	return at
 }
 
 func latest(a, b time.Time) time.Time {

@@ -46,6 +46,9 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 	case failed.reason != "":
 		p.setGate(c, false, failed.reason, remembered)
 		p.failures[c.UID] = failed.explain(u, c)
+		if u.earnsSecondTrial(c, failed) {
+			p.editTrial(c, func(r *trialRecord) { r.RepeatAt = c.app.ended.FinishedAt.Add(secondTrialAfter).UTC() })
+		}
 	case state == commandNotTried && (c.active || c.onTrial()):
 		p.setGate(c, false, commandOnTrial, remembered)
 	default:

@@ -98,6 +98,10 @@ func (c *cluster) runContainer(p *modelPod, k *modelContainer) {
 		c.end(p, k, p.app.code)
 		return
 	}
+	if isApp && !p.commandSince.IsZero() && c.now.Before(p.app.needs) {
+		c.end(p, k, 1)
+		return
+	}
 	if !*k.status.Started {
 		passed, failed := c.probe(p, k, probe.Startup, k.StartupProbe)
 		if k.status.Started = &passed; failed {

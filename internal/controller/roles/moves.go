@@ -38,7 +38,7 @@ type move struct {
 	// a Pod that cannot become active does not cause one outage after another. Without successors,
 	// the holder is asked once in each term.
 	to []candidate
-	// repeat counts the interruptions of a rollout. The holder is asked again after each.
+	// repeat counts the repeats of a trial. The holder is asked again in each.
 	repeat int
 	why    string
 }

@@ -41,6 +41,7 @@ type app struct {
 	listensAfter, exitsAfter time.Duration
 	neverListens, exits      bool
 	code                     int32
+	needs                    time.Time // before this time, the app exits at its start
 }
 
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }

@@ -3,6 +3,7 @@ package roles
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -21,6 +22,8 @@ type update struct {
 	heldElsewhere bool
 	// interruptions counts the interrupted trials of the current Pods that are alive.
 	interruptions int
+	// secondTrials is 1 if the revision's second trial has begun, and else 0.
+	secondTrials int
 }
 
 func (p *planner) updateOf(workload string, newest revision) update {
@@ -40,6 +43,9 @@ func (p *planner) updateOf(workload string, newest revision) update {
 	for _, c := range slices.DeleteFunc(slices.Clone(u.current), candidate.gone) {
 		u.interruptions += len(c.trial.Interruptions)
 	}
+	if slices.ContainsFunc(slices.Concat(u.old, u.current), func(c candidate) bool { return c.trial.Repeated == u.name }) {
+		u.secondTrials = 1
+	}
 	u.fallbacks = filter(u.old, func(c candidate) bool { return c.trusted() && c.contends() && !c.app.running.IsZero() })
 	return u
 }
@@ -48,6 +54,7 @@ func (p *planner) updateOf(workload string, newest revision) update {
 // active Pod is Ready, or if the new revision has not had its trial yet.
 func (p *planner) planUpdate(u update) {
 	state := p.revisionState(u)
+	p.recordTrial(u, state)
 	for _, c := range u.old {
 		p.gateOld(c)
 	}
@@ -68,6 +75,7 @@ func (p *planner) planUpdate(u update) {
 	case state == commandFailed:
 		p.lowerAll(u.current, commandFailed)
 		p.handBack(u)
+		p.planSecondTrial(u)
 	case target != nil:
 		p.lowerAll(u.old, oldRevision)
 		if state == commandNotTried {
@@ -83,6 +91,21 @@ func (p *planner) planUpdate(u update) {
 	}
 }
 
+// recordTrial keeps podlease.io/trial of all Pods in step with the state of the newest revision.
+func (p *planner) recordTrial(u update, state string) {
+	for _, c := range slices.DeleteFunc(slices.Concat(u.old, u.current), candidate.gone) {
+		p.editTrial(c, func(r *trialRecord) {
+			r.CanFail = c.revision == u.name && waitsForCommand(c.Pod) && len(u.fallbacks) > 0
+			if isProof(state) {
+				r.RepeatAt = time.Time{}
+			}
+			if u.secondTrials > 0 && len(u.old) > 0 {
+				r.Repeated = u.name
+			}
+		})
+	}
+}
+
 func (p *planner) lowerAll(candidates []candidate, reason string) {
 	for _, c := range candidates {
 		p.lower[c.UID] = reason
@@ -92,7 +115,7 @@ func (p *planner) lowerAll(candidates []candidate, reason string) {
 // handOver moves the role from an old Pod to the target.
 func (p *planner) handOver(u update, target candidate) {
 	successors := append([]candidate{target}, slices.DeleteFunc(slices.Clone(u.current), candidate.gone)...)
-	m := move{cause: rollout, to: successors, repeat: u.interruptions,
+	m := move{cause: rollout, to: successors, repeat: u.interruptions + u.secondTrials,
 		why: fmt.Sprintf("Pod %s of the new revision %s can take over", target.Name, target.revision)}
 	if u.oldPodWonAgain(m) {
 		p.interrupt(u, target, neverActive)
@@ -114,7 +137,7 @@ func (p *planner) handBack(u update) {
 		if !c.active || !c.alive || len(u.fallbacks) == 0 {
 			continue
 		}
-		m := move{cause: failedTrial, from: c, to: u.fallbacks, why: fmt.Sprintf(
+		m := move{cause: failedTrial, from: c, to: u.fallbacks, repeat: u.secondTrials, why: fmt.Sprintf(
 			"revision %s has failed its trial, and Pod %s of an old revision can take over", c.revision, u.fallbacks[0].Name)}
 		if p.overdue(c) {
 			m.to = nil
@@ -124,7 +147,7 @@ func (p *planner) handBack(u update) {
 }
 
 // target returns the new Pod that must be active: the active one, or the first one that can take
-// over. It prefers a Pod whose node is not cordoned.
+// over. It prefers a Pod whose node is not cordoned, and among those the Pod of the second trial.
 func (p *planner) target(u update, state string) (first *candidate) {
 	able := filter(u.current, candidate.canTakeOver)
 	// A Pod with a failing container contends after each standby that can take over.
@@ -138,6 +161,9 @@ func (p *planner) target(u update, state string) (first *candidate) {
 		}
 	}
 	for _, c := range able {
+		if c.chosenToRepeat() && !p.onCordonedNode(c) {
+			return &c
+		}
 		if first == nil || p.onCordonedNode(*first) && !p.onCordonedNode(c) {
 			first = &c
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -47,8 +48,16 @@ func (i interruption) explain(c candidate) string {
 // trialRecord is the content of podlease.io/trial.
 type trialRecord struct {
 	Interruptions []interruption `json:"interruptions,omitempty"`
-	// Excused is the time of an end of the app container that its machine has caused.
+	// Excused is the time of an end of the app container that does not count: its machine has caused it,
+	// or the revision gets a second trial.
 	Excused string `json:"excused,omitempty"`
+	// CanFail tells the sidecar that an old Pod gets the role back if this Pod is unready.
+	CanFail bool `json:"canFail,omitempty"`
+	// RepeatAt is when this Pod gets the revision's second trial.
+	RepeatAt time.Time `json:"repeatAt,omitzero"`
+	// Repeated names the revision whose second trial has begun. All Pods of the workload get it, so that it
+	// outlasts the Pod on trial.
+	Repeated string `json:"repeated,omitempty"`
 }
 
 // readTrial returns the Pod's record. An unreadable record counts as empty, so users can reset it.
@@ -59,12 +68,13 @@ func readTrial(pod *corev1.Pod) (r trialRecord) {
 	return r
 }
 
+// String is empty for an empty record.
 func (r trialRecord) String() string {
 	text, err := json.Marshal(r)
 	if err != nil {
-		panic(err) // cannot happen: JSON can encode all strings
+		panic(err) // cannot happen: JSON can encode all fields
 	}
-	return string(text)
+	return strings.TrimPrefix(string(text), "{}")
 }
 
 func (p *planner) editTrial(c candidate, edit func(*trialRecord)) {
@@ -83,8 +93,8 @@ func endTime(end *corev1.ContainerStateTerminated) string {
 	return end.FinishedAt.UTC().Format(time.RFC3339)
 }
 
-// excused reports whether the last end of the app container is the fault of its machine. A failure
-// that the controller already knows stays one.
+// excused reports whether the last end of the app container is on record as excused, or is the fault
+// of its machine. A silent machine excuses no failure that the controller already knows.
 func (c candidate) excused() bool {
 	switch end := c.app.ended; {
 	case end == nil:

@@ -57,7 +57,9 @@ func (s situation) writes() []write {
 		s.addPlan(&w)
 		if !podview.Finished(pod) {
 			// A sidecar can read its Pod's annotations, but not the kubelet's verdict on the containers.
-			maps.Copy(w.annotations, difference(pod.Annotations, map[string]string{annotations.Unready: podview.Unready(pod)}))
+			maps.Copy(w.annotations, difference(pod.Annotations, map[string]string{
+				annotations.Unready: podview.Unready(pod), annotations.EarlyExit: lastEarlyExit(pod),
+			}))
 			s.addPauses(&w)
 		}
 		if slices.Contains(s.stale, pod) {
@@ -86,7 +88,7 @@ func (s situation) addPlan(w *write) {
 		w.notify(corev1.EventTypeWarning, "CommandFailed", "HandOver", text)
 	}
 	if record, changes := s.plan.trials[pod.UID]; changes {
-		w.annotations[annotations.Trial] = record.String()
+		maps.Copy(w.annotations, difference(pod.Annotations, map[string]string{annotations.Trial: record.String()}))
 	}
 	if text := s.plan.interrupted[pod.UID]; text != "" {
 		w.notify(corev1.EventTypeWarning, "TrialInterrupted", "HandOver", text)

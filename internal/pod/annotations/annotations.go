@@ -52,6 +52,7 @@ const (
 	Lowered      = Prefix + "lowered"
 	Reason       = Prefix + "reason"
 	Unready      = Prefix + "unready"
+	EarlyExit    = Prefix + "early-exit"
 
 	PriorityLimit = Prefix + "priority-limit"
 	SavedPriority = Prefix + "saved-priority"
@@ -123,6 +124,8 @@ const (
 	Off   = "off"
 	None  = "none"
 
+	AppHealthStrict = "strict"
+
 	ModeWorker = "worker"
 	ModeServer = "server"
 	ModeAsk    = "ask"
@@ -159,6 +162,11 @@ const (
 	RoleActive  = "active"
 	RoleStandby = "standby"
 )
+
+// FollowsProbes reports whether the Pod's own probes decide with this value of [AppHealth].
+func FollowsProbes(appHealth string) bool {
+	return appHealth == "" || appHealth == Auto || appHealth == AppHealthStrict
+}
 
 // DeletionCost is the annotation by which Kubernetes chooses the Pods to delete when it scales down.
 const DeletionCost = "controller.kubernetes.io/pod-deletion-cost"

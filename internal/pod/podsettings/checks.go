@@ -140,11 +140,12 @@ func checkSignal(v string) error {
 }
 
 func checkAppHealth(v string) error {
-	if v == annotations.Auto || v == annotations.Off || isLoopbackURL(v) {
+	if v == annotations.Auto || v == annotations.AppHealthStrict || v == annotations.Off || isLoopbackURL(v) {
 		return nil
 	}
-	return fmt.Errorf("must be %q, %q, or an http://, https:// or tcp:// address on loopback with a port, "+
-		"without a user, such as http://127.0.0.1:8080/healthz or tcp://127.0.0.1:5432", annotations.Auto, annotations.Off)
+	return fmt.Errorf("must be %q, %q, %q, or an http://, https:// or tcp:// address on loopback with a port, "+
+		"without a user, such as http://127.0.0.1:8080/healthz or tcp://127.0.0.1:5432",
+		annotations.Auto, annotations.AppHealthStrict, annotations.Off)
 }
 
 func isLoopbackURL(v string) bool {

@@ -79,6 +79,8 @@ never adds a Pod whose app would run. With 'standbys: "1"':
 ### app-health
 
 - 'auto': the Pod's own probes [decide which Pod is active](../lifecycle.md).
+- 'strict': like 'auto', but [an unready command](hand-overs.md#an-unready-command) counts as broken.
+  The role moves at once, and the command gets only the stop budget.
 - An address: the sidecar checks only this address, every second. After three failures, the Pod
   releases the lease until the app is healthy.
 - 'off': the sidecar ignores the app's health.

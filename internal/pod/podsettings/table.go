@@ -98,7 +98,7 @@ var table = []Key{
 	{
 		Name: annotations.AppHealth, Author: User, Builtin: annotations.Auto,
 		Meaning: "Where the sidecar checks the app's health.",
-		Allowed: "`auto`, `off`, or an `http://`, `https://` or `tcp://` address on loopback with a port",
+		Allowed: "`auto`, `strict`, `off`, or an `http://`, `https://` or `tcp://` address on loopback with a port",
 		check:   checkAppHealth,
 	},
 	{
@@ -254,7 +254,12 @@ var table = []Key{
 	},
 	{
 		Name: annotations.Trial, Author: Podlease,
-		Meaning: "What has [interrupted the Pod's trial](../internals/controller.md#interrupted-trials), as JSON.",
+		Meaning: "Whether the Pod's trial can fail, and why it " +
+			"[is repeated](../internals/controller.md#interrupted-trials), as JSON.",
+	},
+	{
+		Name: annotations.EarlyExit, Author: Podlease,
+		Meaning: "When a container beside the app last [exited soon after its start](forwarder.md#the-apps-own-number).",
 	},
 	{
 		Name: annotations.Unready, Author: Podlease,

@@ -25,6 +25,11 @@ type Spec struct {
 	FailureThreshold    int32 `json:"failureThreshold,omitempty"`
 	// StartupSeconds is how long the other probes allow the app to start.
 	StartupSeconds int32 `json:"startupSeconds,omitempty"`
+
+	// Lenient says that an unready command may only be busy, so it keeps its grace period.
+	Lenient bool `json:"lenient,omitempty"`
+	// Liveness says that a liveness probe ends the command if it hangs. It counts only with Lenient.
+	Liveness bool `json:"liveness,omitempty"`
 }
 
 // SpecAllowed describes the texts that ParseSpec accepts.
@@ -49,7 +54,7 @@ func ParseSpec(text string) (s Spec, err error) {
 func (s Spec) String() string {
 	text, err := json.Marshal(s)
 	if err != nil {
-		panic(err) // cannot happen: all fields are strings and numbers
+		panic(err) // cannot happen: JSON can encode all fields
 	}
 	return string(text)
 }

@@ -21,6 +21,9 @@ type orders struct {
 	stepDown, turn           string // each new value counts once
 	unready                  string // the containers that the kubelet calls unready
 	othersUnready            bool   // one of them is not the app's
+	earlyExit                string // when another container last exited soon after its start; later times sort last
+	earlyExits               int    // how many such exits the sidecar has seen
+	onTrial                  bool   // an old revision gets the role back if this Pod fails
 	relieve                  string // the name of a holder's Pod that Kubernetes has given up
 	changes                  int    // how often the kubelet has shown other annotations
 	last                     map[string]string
@@ -35,7 +38,12 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	// while it runs is no copy.
 	if !o.known {
 		o.known, o.stripped = true, cfg.Injected && (p.Labels[annotations.Injected] == "" || a[annotations.Status] == "")
+		o.earlyExit = a[annotations.EarlyExit] // it is from before the sidecar's start
 	}
+	if at := a[annotations.EarlyExit]; at > o.earlyExit {
+		o.earlyExit, o.earlyExits = at, o.earlyExits+1
+	}
+	o.onTrial = trialCanFail(a)
 	o.relieve = a[annotations.Relieve]
 	if !maps.Equal(a, o.last) {
 		o.changes, o.last = o.changes+1, maps.Clone(a)
@@ -72,4 +80,13 @@ func appContainer(a map[string]string) string {
 	}
 	_ = json.Unmarshal([]byte(a[annotations.Status]), &status)
 	return status.App
+}
+
+// trialCanFail reads the controller's record of the Pod's trial.
+func trialCanFail(a map[string]string) bool {
+	var trial struct {
+		CanFail bool `json:"canFail"`
+	}
+	_ = json.Unmarshal([]byte(a[annotations.Trial]), &trial)
+	return trial.CanFail
 }

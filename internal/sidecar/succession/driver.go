@@ -106,6 +106,7 @@ func New(cfg Config) *Driver {
 	if cfg.Probe != nil {
 		d.stateMachine.readiness.app = app{
 			ranked: true, command: cfg.Command != nil, probed: cfg.Check != nil, required: cfg.Required != nil,
+			lenient: cfg.Command != nil && cfg.Probe.Lenient, liveness: cfg.Probe.Liveness,
 			lag: cfg.Probe.Lag() + verdictDelay, startup: cfg.Probe.Startup(),
 		}
 	}
@@ -212,8 +213,12 @@ func (d *Driver) endTerm(e end, token uint64, whyUnready string) {
 		}
 	case endRetired:
 		_ = c.StepDown(0) // a retired candidate begins no new term
-	case endUnready:
-		if c.Abdicate(0) == nil {
+	case endBusy, endUnready:
+		stepDown := c.StepDown
+		if e == endUnready {
+			stepDown = c.Abdicate
+		}
+		if stepDown(0) == nil {
 			d.unreadyAt = time.Now()
 			d.cfg.OnEvent(election.Event{
 				Kind: AppUnready, Message: "the role goes to a ready standby: " + whyUnready, FencingToken: token,

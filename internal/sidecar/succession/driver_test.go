@@ -30,6 +30,7 @@ import (
 // mode says when the app runs, and what runs its probe.
 type mode struct {
 	command, kubelet, required, unprobed bool
+	lenient, liveness                    bool
 	ttl                                  time.Duration // 0 means 10 s
 }
 
@@ -137,8 +138,10 @@ func (w *world) add(a app) *pod {
 	ctx, stop := context.WithCancel(w.t.Context())
 	p := &pod{stop: stop, annotations: map[string]string{}}
 	p.set(a)
+	p.annotate(annotations.Status, `{"app":"app"}`)
 	cfg := succession.Config{
-		Lock: "orders", Probe: &probe.Spec{PeriodSeconds: 2}, Pod: p.metadata, Log: w.log,
+		Lock: "orders", Pod: p.metadata, Log: w.log,
+		Probe: &probe.Spec{PeriodSeconds: 2, Lenient: w.lenient, Liveness: w.liveness},
 		OnApp: p.setApp, OnEvent: func(election.Event) {},
 	}
 	var nodes []redlock.Node
@@ -327,6 +330,31 @@ func TestACommandThatNeverGetsReadyHandsOverLate(t *testing.T) {
 		c.SetPriority(election.LowestPriority)
 		b.stop()
 		w.expect(takeOver, c, 3)
+	})
+}
+
+func TestABusyCommandFinishesItsJob(t *testing.T) {
+	var modes []mode
+	for _, m := range underExec {
+		for _, m.liveness = range []bool{false, true} {
+			m.lenient = true
+			modes = append(modes, m)
+		}
+	}
+	inModes(t, modes, func(w *world) {
+		w.grace = 2 * time.Minute
+		a, b := w.start(healthy), w.start(healthy)
+		a.lives.Store(true)
+		defer a.lives.Store(false)
+		if a.set(sick); w.liveness {
+			w.expect(10*time.Minute, a, 1)
+		}
+		time.Sleep(time.Minute)
+		if l := a.Leadership(); l.FinishFor < time.Minute || l.FinishFor > time.Minute+takeOver || b.active() {
+			w.t.Errorf("the Pod is %s, and its command may finish for %v, want about a minute", l.State, l.FinishFor)
+		}
+		a.lives.Store(false)
+		w.expect(takeOver, b, 2)
 	})
 }
 

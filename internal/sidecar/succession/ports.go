@@ -3,13 +3,12 @@ package succession
 import "time"
 
 const (
-	// usualStart is how long the other containers of a new Pod may be unready before the forwarder
-	// leaves the ports to them.
+	// usualStart is how long another container may be unready before the forwarder leaves the ports to it.
 	usualStart = 15 * time.Second
-	// headStart is how long a container that has failed again gets to listen first. It doubles with each
-	// further failure, up to maxHeadStart.
-	headStart, maxHeadStart = 5 * time.Second, 160 * time.Second
-	// forgetAfter is how long all containers must be ready until their failures no longer count.
+	// headStart is how long a container that has exited early gets to listen first. It doubles with each
+	// further exit, up to maxHeadStart, which is longer than such a container has run.
+	headStart, maxHeadStart = 5 * time.Second, 80 * time.Second
+	// forgetAfter is how long an early exit counts. It is longer than the kubelet's longest back-off.
 	forgetAfter = 10 * time.Minute
 )
 
@@ -18,27 +17,31 @@ const (
 // listens there, and that proxy fails for as long as the forwarder has the port.
 //
 // While a container is unready, no client needs the ports, because Services send none to the Pod.
-// During the head start that follows, the Pod refuses clients. So the usual start of a Pod gets no
-// head start.
+// During the head start that follows, the Pod refuses clients. So a container gets one only if it has
+// exited soon after its start, as a program does whose port is in use.
 type otherContainers struct {
-	unready bool
-	since   time.Duration // the last change of unready
-	failed  bool          // a container has been unready before
-	wait    time.Duration // the head start after the last failure
+	unready  bool
+	since    time.Duration // the last early exit, or change of unready
+	exits    int
+	exitAt   time.Duration
+	wait     time.Duration // the head start after the last early exit
+	restarts bool          // that head start has not ended yet
 }
 
-func (o *otherContainers) mayNeedPorts(now time.Duration, unready bool) bool {
-	switch {
-	case unready == o.unready:
-	case !unready:
-		o.unready, o.since, o.failed = false, now, true
-	case o.failed && now < o.since+forgetAfter:
-		o.unready, o.since, o.wait = true, now, min(max(2*o.wait, headStart), maxHeadStart)
-	default:
-		*o = otherContainers{unready: true, since: now}
+func (o *otherContainers) mayNeedPorts(now time.Duration, pod orders) bool {
+	if pod.earlyExits != o.exits {
+		if now >= o.exitAt+forgetAfter {
+			o.wait = 0
+		}
+		o.wait = min(max(2*o.wait, headStart), maxHeadStart)
+		o.exits, o.exitAt, o.since, o.restarts = pod.earlyExits, now, now, true
 	}
-	if unready {
-		return o.wait > 0 || now >= o.since+usualStart
+	if pod.othersUnready != o.unready {
+		o.unready, o.since = pod.othersUnready, now
 	}
-	return now < o.since+o.wait
+	if o.unready {
+		return o.restarts || now >= o.since+usualStart
+	}
+	o.restarts = o.restarts && now < o.since+o.wait
+	return o.restarts
 }

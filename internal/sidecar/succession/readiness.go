@@ -13,6 +13,12 @@ const (
 	// It doubles with each hand-over, up to maxDoublings times.
 	unreadyWait  = 5 * time.Minute
 	maxDoublings = 8
+	// livenessWait is how long an unready command keeps the role while it passes its liveness probe. It
+	// is probably busy, or waits for a dependency, and a restart helps in neither case.
+	livenessWait = 10 * time.Minute
+	// recoveredAfter is how long a lenient sidecar wants a command to be ready before it forgets the
+	// earlier hand-overs. An app is also ready between two long jobs.
+	recoveredAfter = 5 * time.Minute
 )
 
 // app describes the app and its probe.
@@ -21,6 +27,8 @@ type app struct {
 	command  bool          // it runs only while the candidate is active
 	required bool          // the candidate ends its term by itself if the app fails the probe
 	probed   bool          // the sidecar runs the probe itself
+	lenient  bool          // an unready command may only be busy
+	liveness bool          // the kubelet ends a command that hangs
 	lag      time.Duration // how long a failing app may still count as ready
 	startup  time.Duration // how long the app may need to start
 }
@@ -65,6 +73,7 @@ type readiness struct {
 	last       facts
 	since      time.Duration // the last change of the term or of the readiness
 	progress   progress
+	wasReady   bool // in this term, however briefly
 	succession succession
 	handOvers  int           // since the app last worked as the holder
 	staleUntil time.Duration // until then, "ready" may be a result from the last term
@@ -80,7 +89,7 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 	case f.term != "":
 		a.tolerate = r.required && r.handOvers > 0
 		endsAnyway := f.retired || f.requiredFailed && !a.tolerate
-		a.ask = !f.ready && !endsAnyway && now >= r.since+r.wait()
+		a.ask = !f.ready && !endsAnyway && now >= r.since+r.wait(f)
 		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
 	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
 		a.ask, a.yield = true, readyStandby
@@ -102,12 +111,19 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 // wait returns how long an unready holder keeps the role. If its app has not worked since the last
 // hand-over, all Pods may have the same problem, and the role would move from Pod to Pod without
 // end.
-func (r *readiness) wait() time.Duration {
-	if r.progress != starting && r.handOvers == 0 {
-		return 0
+func (r *readiness) wait(f facts) (wait time.Duration) {
+	if r.progress == starting || r.handOvers > 0 {
+		wait = r.startup + unreadyWait<<min(r.handOvers, maxDoublings)
 	}
-	return r.startup + unreadyWait<<min(r.handOvers, maxDoublings)
+	if r.isLenient(f) && r.liveness && r.wasReady && !f.pod.othersUnready {
+		wait = max(wait, livenessWait)
+	}
+	return wait
 }
+
+// isLenient reports whether an unready command counts as busy, and not as broken. In a trial it counts
+// as broken, because a version that is known to work waits for the role.
+func (r *readiness) isLenient(f facts) bool { return r.lenient && !f.pod.onTrial }
 
 func (r *readiness) record(now time.Duration, f facts) {
 	if f.term != r.last.term || f.ready != r.last.ready {
@@ -134,10 +150,14 @@ func (r *readiness) record(now time.Duration, f facts) {
 		r.staleUntil = 0
 	case f.term == "":
 	case now >= r.since+r.lag:
-		r.progress, r.handOvers = worked, 0
+		r.progress = worked
+		if !r.isLenient(f) || now >= r.since+recoveredAfter {
+			r.handOvers = 0
+		}
 	case r.probed:
 		r.progress = max(r.progress, started)
 	}
+	r.wasReady = f.ready || r.wasReady && f.term == r.last.term
 	r.last = f
 }
 

@@ -62,6 +62,7 @@ const (
 	endPlanned     // a command gets its grace period
 	endRetired     // like endPlanned, because the Pod is being deleted
 	endGivenUp     // like endPlanned, because Kubernetes has given the Pod up
+	endBusy        // like endPlanned, because the command is unready
 	endFailed      // the controller has seen a failure: the app gets only the stop budget
 	endUnready     // like endFailed, but the sidecar has seen the failure
 )
@@ -87,7 +88,7 @@ func (m *stateMachine) decide(now time.Duration, f facts) (s standing) {
 	s.advice = m.forwarding.advise(m.readiness.advise(now, f), f, m.readiness.ranked)
 	s.relief = m.relief.advise(now, f)
 	s.yield = s.yield || s.relief.yield
-	s.leavePorts = m.forwarding != nil && m.others.mayNeedPorts(now, f.pod.othersUnready)
+	s.leavePorts = m.forwarding != nil && m.others.mayNeedPorts(now, f.pod)
 
 	switch { // May the candidate contend?
 	case f.pod.copy:
@@ -103,6 +104,8 @@ func (m *stateMachine) decide(now time.Duration, f facts) (s standing) {
 	switch { // Must it step down?
 	case asked && strings.HasPrefix(f.pod.stepDown, annotations.StepDownFailed):
 		s.end = endFailed
+	case s.handOver && m.readiness.isLenient(f):
+		s.end = endBusy
 	case s.handOver:
 		s.end = endUnready
 	case asked:

@@ -59,7 +59,7 @@ func (s *story) command(name string, args []string) (known bool) {
 		s.stateMachine.grace = 10 * time.Minute
 		s.stateMachine.readiness.app = app{
 			ranked: !has("unranked"), command: has("command"), required: has("required"), probed: has("probed"),
-			lag: 7 * time.Second,
+			lenient: has("lenient"), liveness: has("liveness"), lag: 7 * time.Second,
 		}
 		if has("forwards") {
 			s.stateMachine.forwarding = &Forwarding{StepsDown: true, WhenReady: has("hook")}
@@ -119,6 +119,7 @@ func (s *story) step() {
 	if d.end != endNone {
 		s.note("step down%s", map[end]string{
 			endPlanned: " as planned", endFailed: " after a failure", endUnready: " after a failure: the app is unready",
+			endBusy:    " as planned: the app is unready",
 			endRetired: " because the Pod is being deleted", endGivenUp: " as planned: Kubernetes has given the Pod up",
 		}[d.end])
 	}

@@ -69,6 +69,20 @@ func awaitNumber(pod *forwardtest.Pod) (conn *net.TCPConn) {
 	return conn
 }
 
+// withAnnotations returns a function that tells the next Pods about their containers, as the controller does.
+func withAnnotations() (annotate func(unready, earlyExit string)) {
+	dir := GinkgoT().TempDir()
+	annotate = func(unready, earlyExit string) {
+		text := fmt.Appendf(nil, "podlease.io/unready=%q\npodlease.io/early-exit=%q\n", unready, earlyExit)
+		Expect(os.WriteFile(filepath.Join(dir, "next"), text, 0o600)).To(Succeed())
+		Expect(os.Rename(filepath.Join(dir, "next"), filepath.Join(dir, "annotations"))).To(Succeed())
+	}
+	annotate("", "")
+	Expect(os.WriteFile(filepath.Join(dir, "labels"), nil, 0o600)).To(Succeed())
+	workload.SidecarArgs = append(workload.SidecarArgs, "--podinfo-dir="+dir)
+	return annotate
+}
+
 var _ = Describe("Python's socketserver at its own number", func() {
 	var first, second *forwardtest.Pod
 	refused := ContainSubstring(syscall.ECONNREFUSED.Error())
@@ -172,14 +186,37 @@ var _ = Describe("Python's socketserver at its own number", func() {
 		})
 	})
 
-	It("can run in another container of a standby, after that has failed", func() {
-		podinfo := GinkgoT().TempDir()
-		setUnready := func(containers string) {
-			GinkgoHelper()
-			next := filepath.Join(podinfo, "next")
-			Expect(os.WriteFile(next, fmt.Appendf(nil, "podlease.io/unready=%q\n", containers), 0o600)).To(Succeed())
-			Expect(os.Rename(next, filepath.Join(podinfo, "annotations"))).To(Succeed())
+	It("gets no client from a standby that has failed to start, although a port is unused", func() {
+		unused := forwardtest.NewPort(GinkgoTB(), "https")
+		workload.ForwarderArgs = []string{"--port=" + unused.String(), "--shared-ports=http,https", "--max-wait=3s"}
+		first, second = workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
+		Eventually(startUnderExec(first, exec.Command("false")).Done()).Should(BeClosed())
+		slow := python("reuse")
+		input, err := slow.StdinPipe()
+		Expect(err).NotTo(HaveOccurred())
+		defer input.Close()
+		startUnderExec(second, slow)
+		request := expectText(awaitNumber(first), secondIP)
+		second.Post("/v1/step-down?for=1h")
+		time.Sleep(4 * time.Second) // a waiting client would cut the request, and then time out
+		expectRest(send(request, "answer"), "answer")
+		expectMetric(second, "accepted_total", `port="https"`, 0)
+		expectMetric(second, "accepted_total", `port="http"`, 1)
+	})
+
+	It("is reached through a standby whose other container flaps", func() {
+		annotate := withAnnotations()
+		second, first = workload.Start(secondIP, "no-command"), workload.Start(firstIP, "no-command")
+		startUnderExec(second, python("reuse"))
+		Eventually(visitNumber).WithArguments(first).Should(Equal(secondIP))
+		for _, unready := range []string{"proxy", "", "proxy", ""} {
+			annotate(unready, "")
+			Consistently(visitNumber, "1s", "100ms").WithArguments(first).Should(Equal(secondIP))
 		}
+	})
+
+	It("can run in another container of a standby, after that has failed", func() {
+		annotate := withAnnotations()
 		startProxy := func() *child.Process {
 			GinkgoHelper()
 			cmd := python("reuse")
@@ -190,17 +227,14 @@ var _ = Describe("Python's socketserver at its own number", func() {
 			Eventually(proxy.Output).Should(MatchRegexp("the app listens|in use"))
 			return proxy
 		}
-		Expect(os.WriteFile(filepath.Join(podinfo, "labels"), nil, 0o600)).To(Succeed())
-		setUnready("proxy")
-		workload.SidecarArgs = append(workload.SidecarArgs, "--podinfo-dir="+podinfo)
 		first = workload.Start(firstIP, "no-command")
 		awaitNumber(first)
-		setUnready("")
 		Expect(startProxy().Output()).To(ContainSubstring("Address already in use"))
-		setUnready("proxy")
+		exit := time.Now().UTC().Format(time.RFC3339)
+		annotate("proxy", exit)
 		Eventually(func() error { _, err := dialNumber(first); return err }).Should(MatchError(syscall.ECONNREFUSED))
 		Expect(startProxy().Output()).To(ContainSubstring("the app listens"))
-		setUnready("")
+		annotate("", exit)
 		Expect(visitNumber(first)).To(Equal(firstIP))
 	})
 })

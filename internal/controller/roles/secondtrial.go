@@ -1,0 +1,48 @@
+package roles
+
+import (
+	"slices"
+	"time"
+)
+
+// This file gives a revision a second trial if its command has exited during its start, because a
+// database or a migration may only have been late. Each trial interrupts the old revision, so there
+// is no third one, and other failures are final.
+
+// secondTrialAfter is the time from the command's exit to the second trial.
+const secondTrialAfter = time.Minute
+
+// chosenToRepeat reports whether the revision's second trial is in this Pod.
+func (c candidate) chosenToRepeat() bool { return c.alive && !c.trial.RepeatAt.IsZero() }
+
+// earnsSecondTrial reports whether the Pod's failure is new, and is an exit before the Pod was first
+// ready. Without a probe, the whole trial counts as the start.
+func (u update) earnsSecondTrial(c candidate, f failure) bool {
+	undecided := c.onTrial() || c.gate.Reason == commandNotTried || c.gate.Reason == ""
+	wasReady := c.app.mustKeepRunning && !c.gate.LastProbeTime.IsZero()
+	return f.reason == commandFailed && undecided && !wasReady && u.mayRepeat()
+}
+
+func (u update) mayRepeat() bool { return len(u.old) > 0 && u.secondTrials == 0 && !u.outOfRepeats() }
+
+// planSecondTrial excuses the exits of a failed revision when its second trial is due. The revision
+// then counts as not tried.
+func (p *planner) planSecondTrial(u update) {
+	n := slices.IndexFunc(u.current, candidate.chosenToRepeat)
+	if _, oldWorks := u.oldHolder(); n < 0 || !oldWorks || !u.mayRepeat() {
+		return
+	}
+	chosen := u.current[n]
+	if !p.lasted(chosen.trial.RepeatAt, 0) || chosen.app.ended == nil || !chosen.app.ready {
+		return
+	}
+	// Other new Pods may have acquired the lease before an old one did, and have exited too. They come
+	// first, because a patch can fail, and the chosen Pod's patch uses up the second trial.
+	for _, c := range u.current {
+		if c.alive && c.UID != chosen.UID && p.failureOf(u, c).reason == commandFailed {
+			p.editTrial(c, func(r *trialRecord) { r.Excused = endTime(c.app.ended) })
+			return
+		}
+	}
+	p.editTrial(chosen, func(r *trialRecord) { r.Excused, r.Repeated = endTime(chosen.app.ended), u.name })
+}
