@@ -99,7 +99,8 @@ func (f failure) explain(u update, c candidate) string {
 	case len(u.fallbacks) == 0:
 		return f.text + ". No Pod of a working revision can take over. This Pod becomes Ready when its command works"
 	case u.earnsSecondTrial(c, f):
-		return f.text + ". A Pod of the old revision keeps the role. The controller repeats the trial once, in a minute"
+		return fmt.Sprintf("%s. A Pod of the old revision keeps the role, and the controller repeats the trial once, in a "+
+			"minute. To try sooner, run kubectl delete pod --namespace %s %s", f.text, c.Namespace, c.Name)
 	}
 	return fmt.Sprintf("%s. The rollout waits, and a Pod of the old revision keeps the role: fix the command or roll "+
 		"back. To try this revision again, run kubectl delete pod --namespace %s %s", f.text, c.Namespace, c.Name)

@@ -16,6 +16,8 @@ type Order struct {
 	Former []Holder // with a permit: the last other Pods that were active
 	// Grace is how long requests may finish after the forwarder has been asked to exit.
 	Grace time.Duration
+	// Unready says that the app keeps the role although it is unready, and wants no clients of standbys.
+	Unready bool
 	AppPorts
 }
 
@@ -95,7 +97,7 @@ type PortStats struct {
 	// The present connections.
 	Waiting, ToApp, ToPeer int
 	// What became of the connections so far.
-	ReachedApp, ReachedPeer, OverLimit, TimedOut, Abandoned, Rejected uint64
+	ReachedApp, ReachedPeer, OverLimit, TimedOut, Abandoned, Rejected, Unready uint64
 	// Cut counts the open connections that the forwarder has reset at the end of a term.
 	Cut                    uint64
 	FromClients, ToClients uint64        // bytes

@@ -42,7 +42,11 @@ func (r *Relay) dispatch(p *port) {
 			return
 		}
 		c := connectionOf(p.in[queued].Front())
-		if err := r.dial(c); err != nil {
+		// Kubernetes takes this Pod out of its Services, but the standbys stay in them.
+		if c.fromPeer && r.order.Unready {
+			p.stats.Unready++
+			r.answer(c, routing.Unready)
+		} else if err := r.dial(c); err != nil {
 			r.dialFailed(c, err)
 		}
 	}
@@ -126,6 +130,9 @@ func (r *Relay) greet(c *connection) {
 	case !done:
 	case line == c.port.greeting.Ready:
 		r.begin(c)
+	case line == routing.Unready:
+		c.port.stats.Unready++
+		r.close(c)
 	case line == routing.Full:
 		c.port.stats.OverLimit++
 		r.close(c)

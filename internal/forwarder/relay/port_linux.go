@@ -122,7 +122,7 @@ func (r *Relay) readHello(c *connection) {
 	}
 }
 
-// answer ends a connection of another forwarder that brings no client.
+// answer ends a connection of another forwarder with a line.
 func (r *Relay) answer(c *connection, line string) {
 	c.client.sendLine(line)
 	c.client.deliverAfterClose()

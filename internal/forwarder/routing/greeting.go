@@ -12,6 +12,8 @@ const (
 	GreetingSize = 50
 	// Full is the answer of a forwarder that has reached its limit of connections.
 	Full = "podlease/1 limit 00000000000000000000000000000000\n"
+	// Unready is the answer of a forwarder whose app wants no new client. An older standby tries again.
+	Unready = "podlease/1 avoid 00000000000000000000000000000000\n"
 	// CheckPrefix begins each Greeting.Check.
 	CheckPrefix = "podlease/1 check "
 	// NotYet answers a check if no app is known to accept connections at the port.

@@ -35,6 +35,7 @@ type Permits struct {
 
 	readyTerm string        // the last term in which the app has been ready
 	warmAt    time.Duration // in that term; see protocol.Permit
+	unready   bool          // see protocol.Order
 	heldTerm  string        // the term in which new connections wait, or empty
 	heldUntil time.Duration
 
@@ -160,6 +161,9 @@ func (p *Permits) appPorts(s state) protocol.AppPorts {
 // Ready lets new connections reach the app for the rest of this term. They prefer to wait until warmAt.
 func (p *Permits) Ready(term string, warmAt time.Duration) { p.readyTerm, p.warmAt = term, warmAt }
 
+// SetUnready says whether the app wants no clients of standbys.
+func (p *Permits) SetUnready(unready bool) { p.unready = unready }
+
 // Hold makes the new connections of a term wait, also after a drain and a resume (rule 25).
 func (p *Permits) Hold(now time.Duration, term string) {
 	if present := p.sent.Permit.Term; present == "" || present == term {
@@ -218,7 +222,7 @@ func (p *Permits) changed(now time.Duration, s state) bool {
 	p.endHold(now, s)
 	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s) ||
 		p.sent.Permit.AppCloses != s.appCloses || p.sent.AppPorts != p.appPorts(s) ||
-		s.awaitsPorts && p.ports.term != s.Term
+		p.sent.Unready != p.unready || s.awaitsPorts && p.ports.term != s.Term
 }
 
 // Connect records that a forwarder has connected. It gets an order at once.
@@ -244,6 +248,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	}
 	p.sent = protocol.Order{
 		Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace, AppPorts: p.appPorts(s),
+		Unready: p.unready,
 	}
 	p.ports.ordered(p.sent, s)
 	if term == "" {

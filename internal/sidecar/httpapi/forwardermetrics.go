@@ -27,6 +27,7 @@ func (p *page) forwarder(report protocol.Report, up bool) {
 		p.sample(float64(s.TimedOut), "port", s.Name, "result", "timeout")
 		p.sample(float64(s.Abandoned), "port", s.Name, "result", "abandoned")
 		p.sample(float64(s.Rejected), "port", s.Name, "result", "rejected")
+		p.sample(float64(s.Unready), "port", s.Name, "result", "unready")
 	}
 	p.family("podlease_forward_cut_total", counter, "Open connections that were reset at the end of a term.")
 	for _, s := range report.Ports {

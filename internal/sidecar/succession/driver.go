@@ -187,6 +187,9 @@ func (d *Driver) apply(s standing) {
 	if s.tolerate != before.tolerate {
 		d.cfg.Required.Tolerate(s.tolerate)
 	}
+	if s.shed != before.shed {
+		d.cfg.Forwarding.SetUnready(s.shed)
+	}
 	if s.leavePorts != before.leavePorts {
 		d.cfg.Forwarding.LeavePorts(s.leavePorts)
 	}

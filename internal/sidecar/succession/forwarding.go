@@ -10,6 +10,8 @@ type Forwarding struct {
 	// OnReady gets each term in which the app has passed its probe, and what is left of the probe's
 	// initial delay. It must not block.
 	OnReady func(term string, delay time.Duration)
+	// SetUnready gets whether the app wants no new clients. It must not block.
+	SetUnready func(unready bool)
 	// LeavePorts gets whether another container may need the app's ports. It must not block.
 	LeavePorts func(leave bool)
 }
@@ -17,6 +19,7 @@ type Forwarding struct {
 // advise changes the advice for a Pod with a forwarder. A standby offers to take over even if its
 // app has no readiness probe. A Pod that is about to end asks whether a standby offers that.
 func (fw *Forwarding) advise(a advice, f facts, ranked bool) advice {
+	a.shed = a.shed && fw != nil
 	if fw != nil {
 		a.offer, a.ask = a.offer || f.contends && !ranked, a.ask || f.podEnds
 	}

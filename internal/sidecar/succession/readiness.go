@@ -40,6 +40,7 @@ type advice struct {
 	ask      bool // find out whether another candidate offers
 	yield    bool // contend after all candidates that do not yield
 	handOver bool // step down now
+	shed     bool // keep new clients from the app, as a Service does: an overloaded app recovers only without them
 	tolerate bool // keep the term although a required probe fails, or the role would move from Pod to Pod
 }
 
@@ -89,7 +90,10 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 	case f.term != "":
 		a.tolerate = r.required && r.handOvers > 0
 		endsAnyway := f.retired || f.requiredFailed && !a.tolerate
-		a.ask = !f.ready && !endsAnyway && now >= r.since+r.wait(f)
+		unready := !f.ready && !endsAnyway
+		a.ask = unready && now >= r.since+r.wait(f)
+		// During a start and before a hand-over, clients do better to wait.
+		a.shed = unready && !a.ask && r.progress != starting && r.isLenient(f)
 		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
 	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
 		a.ask, a.yield = true, readyStandby

@@ -131,6 +131,7 @@ func (s *story) step() {
 		{d.pause != "", string(d.pause)}, {d.rank != 0, fmt.Sprint("priority ", d.rank)},
 		{d.offer, "offer"}, {d.fallback, "offer as a fallback"}, {d.ask, "ask for offers"}, {d.yield, "yield"},
 		{d.tolerate, "tolerate the required probe"}, {d.leavePorts, "leave the app's ports"},
+		{d.shed, "refuse new clients"},
 		{d.relief.relieve, "offer to relieve the holder"}, {d.relief.listen, "ask for a relief"},
 	} {
 		if w.applies {

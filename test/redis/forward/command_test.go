@@ -209,7 +209,8 @@ var _ = Describe("A command that listens before it is ready", func() {
 		}))
 		DeferCleanup(probe.Close)
 		workload.SidecarArgs = append(workload.SidecarArgs,
-			"--require-command", `--app-probe={"url":"`+probe.URL+`","failureThreshold":1,"periodSeconds":1}`)
+			"--require-command", `--app-probe={"url":"`+probe.URL+`","failureThreshold":1,"periodSeconds":1,`+
+				`"timeoutSeconds":30,"lenient":true,"liveness":true}`)
 		active, standby = workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
 		startCommand(active)
 		active.WaitState("active")
@@ -224,6 +225,19 @@ var _ = Describe("A command that listens before it is ready", func() {
 		for _, conn := range waiting {
 			expectRest(conn, firstIP)
 		}
+	})
+
+	It("gets no new client of a standby while it is unready again", func() {
+		start()
+		ready.Store(true)
+		open := expectText(connect(standby), firstIP)
+		ready.Store(false)
+		Eventually(visit).WithArguments(standby).Should(ContainSubstring(syscall.ECONNRESET.Error()))
+		expectMetric(standby, "accepted_total", `result="unready"`, 1)
+		expectRest(send(open, "more"), "more")
+		Expect(visit(active)).To(Equal(firstIP), "a monitor calls the Pod itself")
+		ready.Store(true)
+		Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
 	})
 
 	It("stays reachable if it becomes ready only through a request", func() {
