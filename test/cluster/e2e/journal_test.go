@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"bufio"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -9,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/gomega"
 )
@@ -21,16 +24,17 @@ type entry struct {
 	stopped bool
 }
 
-// journal has the entries of all Pods of an app, also of those that are gone.
-type journal struct {
+// logs has the entries of all Pods of an app, also of those that are gone. They stand in for a
+// journal, because the manifests of the docs mount none.
+type logs struct {
 	*app
 	mu      sync.Mutex
 	entries []entry
 }
 
 // record follows the logs of the app's Pods until the story ends.
-func (a *app) record() *journal {
-	j := &journal{app: a}
+func (a *app) record() *logs {
+	j := &logs{app: a}
 	ctx, followed := a.ctx, map[string]bool{}
 	a.clients.Go(func() {
 		for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
@@ -51,7 +55,7 @@ func (a *app) record() *journal {
 }
 
 // follow reports whether it has begun to read the log of a container.
-func (j *journal) follow(pod, container string) bool {
+func (j *logs) follow(pod, container string) bool {
 	options := &corev1.PodLogOptions{Container: container, Follow: true, Timestamps: true}
 	log, err := client.CoreV1().Pods(j.namespace).GetLogs(pod, options).Stream(j.ctx)
 	if err != nil {
@@ -72,14 +76,14 @@ func (j *journal) follow(pod, container string) bool {
 	return true
 }
 
-func (j *journal) sorted() []entry {
+func (j *logs) sorted() []entry {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return slices.SortedFunc(slices.Values(j.entries), func(x, y entry) int { return x.at.Compare(y.at) })
 }
 
 // workers returns the Pods that have begun steps after a time, one after the other.
-func (j *journal) workers(after time.Time) (pods []string) {
+func (j *logs) workers(after time.Time) (pods []string) {
 	for _, e := range j.sorted() {
 		if e.at.After(after) && !e.stopped {
 			pods = append(pods, e.pod)
@@ -89,7 +93,7 @@ func (j *journal) workers(after time.Time) (pods []string) {
 }
 
 // worker waits until a Pod, other than those in except, begins a step. It returns that Pod.
-func (j *journal) worker(except ...string) (pod string) {
+func (j *logs) worker(except ...string) (pod string) {
 	now := time.Now()
 	j.Eventually(func(g Gomega) {
 		pods := j.workers(now)
@@ -101,14 +105,18 @@ func (j *journal) worker(except ...string) (pod string) {
 }
 
 // expectTurns expects that each Pod has finished its last step before another one began its first.
-func (j *journal) expectTurns() {
-	working := ""
+func (j *logs) expectTurns() {
+	var notes []journal.Note
+	stops := map[string]int{}
 	for _, e := range j.sorted() {
-		j.Expect(working).To(BeElementOf("", e.pod), "%s works at %v, before the other Pod has finished", e.pod, e.at)
-		working = e.pod
+		n := journal.Note{At: time.Duration(e.at.UnixNano()), Writer: fmt.Sprint(e.pod, "/", stops[e.pod]), Word: journal.Tick}
 		if e.stopped {
-			working = ""
+			n.Word = journal.Stopped
+			stops[e.pod]++
 		}
+		notes = append(notes, n)
 	}
+	j.Expect(journal.Overlaps(notes)).To(BeEmpty())
+	j.Expect(journal.Killed(notes)).To(BeEmpty())
 	j.note("Pods that worked, one after the other: %d", len(j.workers(time.Time{})))
 }

@@ -64,7 +64,7 @@ var _ = Describe("An app of apps that follows the documentation", Label("apps"),
 		configureArgoCD(ctx, "A new cluster")
 		p = startPlatform(ctx)
 		p.podlease.eventually(ctx, "{.status.sync.status}").Should(Equal("Unknown"))
-		Consistently(ctx, p.lines).WithTimeout(2 * ttl).Should(BeEmpty())
+		Consistently(ctx, p.notes).WithTimeout(2 * ttl).Should(BeEmpty())
 		p.copy("chart", chart)
 		p.push(ctx)
 		p.settles(ctx)

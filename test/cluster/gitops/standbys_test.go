@@ -4,14 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
 
 	"github.com/podlease/podlease/internal/cli/adopt"
+	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -35,13 +34,10 @@ func startRelay(ctx context.Context) *relay {
 		Name: "relay", Repository: r.url(), Path: "relay", Namespace: shop,
 		Values: map[string]string{"image": "localhost/busybox:local"}, ValueFiles: []string{ownValues, adopt.ValuesFile},
 	}
-	const note = "#!/usr/local/bin/sh\necho \"$HOSTNAME token=$PODLEASE_FENCING_TOKEN\" >>/journal/lines\n"
-	Expect(os.WriteFile(filepath.Join(r.Journal, "note"), []byte(note), 0o755)).To(Succeed())
-	Expect(os.Chmod(r.Journal, 0o777)).To(Succeed())
 	apply(ctx, shop, fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolume, metadata: {name: relay}, spec: {
   claimRef: {namespace: %s, name: data}, accessModes: [ReadWriteMany],
   capacity: {storage: 1Gi}, hostPath: {path: %s}}}`,
-		shop, r.Journal))
+		shop, r.Journal.Dir))
 	r.copy("relay", "../sidebyside/testdata/charts/relay")
 	r.write("relay/"+ownValues, "version: 1")
 	r.write("relay/"+adopt.ValuesFile, "{}")
@@ -115,9 +111,7 @@ var _ = Describe("A chart that fixes one replica", Label("standbys"), Ordered, C
 
 	AfterEach(func(ctx context.Context) {
 		r.works(ctx)
-		turns := slices.Compact(r.lines())
-		Expect(slices.Compact(slices.Sorted(slices.Values(turns)))).
-			To(HaveLen(len(turns)), "two Pods wrote at once: %v", turns)
+		Expect(journal.Overlaps(r.notes())).To(BeEmpty())
 	})
 
 	It("gets a standby by the steps of adopt, and is synced", func(ctx context.Context) {

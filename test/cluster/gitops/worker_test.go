@@ -2,12 +2,10 @@ package gitops_test
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -17,52 +15,45 @@ const orders = "deployment/orders"
 
 // worker is the Deployment of testdata/worker.yaml.
 type worker struct {
-	Journal string // the folder to which all its Pods write
+	Journal journal.Journal
 	Wave    int
 	Forward bool
 }
 
-func newWorker() worker { return worker{Journal: GinkgoT().TempDir()} }
+func newWorker() worker { return worker{Journal: journal.New(GinkgoT(), "/usr/local/bin/sh")} }
 
 func (w worker) manifests() string { return render("worker.yaml", w) }
 
 // term is what a command writes again and again: the name of its Pod, and its fencing token.
 type term string
 
-func (t term) pod() string { return strings.Fields(string(t))[0] }
+func (t term) pod() string { return journal.Pod(string(t)) }
 
-// lines returns all that the commands have written, in their order.
-func (w worker) lines() (all []term) {
+func (w worker) notes() []journal.Note {
 	GinkgoHelper()
-	text, err := os.ReadFile(filepath.Join(w.Journal, "lines"))
-	if !errors.Is(err, fs.ErrNotExist) {
-		Expect(err).NotTo(HaveOccurred())
-	}
-	for line := range strings.Lines(string(text)) {
-		if whole, ok := strings.CutSuffix(line, "\n"); ok {
-			all = append(all, term(whole))
-		}
-	}
-	return all
+	notes, err := w.Journal.Read()
+	Expect(err).NotTo(HaveOccurred())
+	return notes
 }
 
 // works waits until a command writes, and returns its term.
 func (w worker) works(ctx context.Context) term {
 	GinkgoHelper()
-	before := len(w.lines())
-	Eventually(ctx, func() int { return len(w.lines()) }).Should(BeNumerically(">", before), "no command works")
-	all := w.lines()
-	return all[len(all)-1]
+	before := len(w.notes())
+	Eventually(ctx, func() int { return len(w.notes()) }).Should(BeNumerically(">", before), "no command works")
+	all := w.notes()
+	return term(all[len(all)-1].Writer)
 }
 
 // faults returns the commands that worked without a lease, or again after another one had begun.
 func (w worker) faults() (found []term) {
-	seen := map[term]bool{}
-	for _, t := range slices.Compact(w.lines()) {
-		if (seen[t] || strings.HasSuffix(string(t), "token=")) && !slices.Contains(found, t) {
-			found = append(found, t)
+	notes := w.notes()
+	overlaps := journal.Overlaps(notes)
+	for _, t := range journal.Terms(notes) {
+		hasToken := !strings.HasSuffix(t.Writer, "/")
+		if !hasToken || slices.ContainsFunc(overlaps, func(o journal.Overlap) bool { return o.Earlier == t }) {
+			found = append(found, term(t.Writer))
 		}
-		seen[t] = true
 	}
 	return found
 }

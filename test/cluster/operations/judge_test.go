@@ -1,10 +1,11 @@
 package operations_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/gomega"
 )
@@ -19,51 +20,10 @@ const (
 	recovers = 12 * time.Minute
 )
 
-// note is a line of the journal. Times are those of boottime.Now.
-type note struct {
-	at               time.Duration
-	workload, writer string
-	// finished is the scheduled minute of a run that is finished, or "-".
-	finished string
-}
-
 // span is a time from a beginning to an end.
 type span struct{ from, until time.Duration }
 
 func (s span) length() time.Duration { return s.until - s.from }
-
-// term is an unbroken time of work of one writer.
-type term struct {
-	writer string
-	span
-}
-
-// terms groups the notes of one workload, which are sorted by time.
-func terms(notes []note) (all []term) {
-	for i, n := range notes {
-		if i == 0 || n.writer != notes[i-1].writer {
-			all = append(all, term{n.writer, span{from: n.at}})
-		}
-		all[len(all)-1].until = n.at
-	}
-	return all
-}
-
-// overlap describes the first note of a writer that another one had replaced. The notes are those of
-// one workload, by time.
-func overlap(notes []note) string {
-	replacedBy := map[string]string{}
-	for i := 1; i < len(notes); i++ {
-		before, n := notes[i-1], notes[i]
-		if other := replacedBy[n.writer]; other != "" {
-			return fmt.Sprintf("%s still works at %s, after %s has begun", n.writer, clock(n.at), other)
-		}
-		if before.writer != n.writer {
-			replacedBy[before.writer] = n.writer
-		}
-	}
-	return ""
-}
 
 // longestGap returns the longest part of a window that has none of the marks. The marks are sorted.
 func longestGap(marks []time.Duration, windows ...span) (longest span) {
@@ -82,9 +42,9 @@ func longestGap(marks []time.Duration, windows ...span) (longest span) {
 }
 
 // unfinished returns the runs that no note calls finished.
-func unfinished(runs []string, notes []note) []string {
+func unfinished(runs []string, notes []journal.Note) []string {
 	return slices.DeleteFunc(slices.Clone(runs), func(run string) bool {
-		return slices.ContainsFunc(notes, func(n note) bool { return n.finished == run })
+		return slices.ContainsFunc(notes, func(n journal.Note) bool { return n.Word == journal.Ended && n.Job == run })
 	})
 }
 
@@ -92,8 +52,8 @@ func unfinished(runs []string, notes []note) []string {
 func (r *run) judge() {
 	for _, w := range r.workloads {
 		notes := r.seen.notesOf(w)
-		if text := overlap(notes); text != "" && w.singleton() {
-			r.t.Errorf("two Pods of %s work at once: %s", w.Name, text)
+		if overlaps := journal.Overlaps(notes); len(overlaps) > 0 && w.singleton() {
+			r.t.Errorf("two Pods of %s work at once: %v", w.Name, overlaps)
 		}
 		if lost := unfinished(r.seen.completeRuns(), notes); w.Cron && len(lost) > 0 {
 			r.t.Errorf("the Jobs of the runs %v are Complete, but their work is not", lost)
@@ -109,15 +69,7 @@ func (r *run) judge() {
 
 func TestTheJudgeSeesBrokenRules(t *testing.T) {
 	g := NewWithT(t)
-	by := func(writers ...string) (notes []note) {
-		for _, w := range writers {
-			notes = append(notes, note{writer: w, finished: w})
-		}
-		return notes
-	}
-	g.Expect(overlap(by("a", "a", "b", "c"))).To(BeEmpty())
-	g.Expect(overlap(by("a", "b", "b", "a"))).To(HavePrefix("a still works"))
-	g.Expect(unfinished([]string{"a", "b"}, by("a"))).To(Equal([]string{"b"}))
+	g.Expect(unfinished([]string{"a", "b"}, []journal.Note{{Word: journal.Ended, Job: "a"}})).To(Equal([]string{"b"}))
 	marks := []time.Duration{1, 2, 50, 53}
 	g.Expect(longestGap(marks, span{0, 60})).To(Equal(span{2, 50}))
 	g.Expect(longestGap(marks, span{0, 5}, span{49, 60})).To(Equal(span{53, 60}))

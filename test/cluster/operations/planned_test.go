@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/gomega"
 )
@@ -58,7 +59,7 @@ func (r *run) maintain(s setting, subject, control workload) {
 	}
 
 	ours, theirs := since(began, r.seen.failures(subject)), since(began, r.seen.failures(control))
-	unexplained := outside(subject.documentedOutages(terms(r.seen.notesOf(subject))), ours)
+	unexplained := outside(subject.documentedOutages(journal.Terms(r.seen.notesOf(subject))), ours)
 	r.t.Logf("planned operations: %d requests to %s were answered, and %d failed, %d of them outside the "+
 		"documented outages; %d of the control's failed",
 		len(since(began, r.seen.answers(subject))), subject.Name, len(ours), len(unexplained), len(theirs))
@@ -137,10 +138,10 @@ func (r *run) expectRedisPodsKeepAPlace() {
 
 // documentedOutages returns the times in which docs/traffic.md lets requests to a workload fail, for
 // the planned hand-overs between these terms.
-func (w workload) documentedOutages(terms []term) (outages []span) {
+func (w workload) documentedOutages(terms []journal.Term) (outages []span) {
 	seconds := func(n int) time.Duration { return time.Duration(n) * time.Second }
 	for i := 1; i < len(terms); i++ {
-		signalled, started := terms[i-1].until-seconds(w.StopSeconds), terms[i].from
+		signalled, started := terms[i-1].Until-seconds(w.StopSeconds), terms[i].From
 		listens := started + seconds(w.StartSeconds)
 		switch {
 		case w.Name != server.Name: // the Service has no endpoint from the old Pod's deletion on
@@ -168,7 +169,7 @@ func since(from time.Duration, times []time.Duration) []time.Duration {
 func TestOnlyDocumentedFailuresAreAllowed(t *testing.T) {
 	const s = time.Second
 	// The old app gets its signal at 85 s. The new one starts at 101 s, and listens at 106 s.
-	handOver := []term{{"old", span{0, 100 * s}}, {"new", span{101 * s, 200 * s}}}
+	handOver := []journal.Term{{Until: 100 * s}, {From: 101 * s, Until: 200 * s}}
 	failed := []time.Duration{50 * s, 85 * s, 92 * s, 105 * s, 115 * s, 150 * s}
 	unexplained := func(w workload, byNumber bool) []time.Duration {
 		w.traits = traits{ByNumber: byNumber, StartSeconds: 5, StopSeconds: 15}

@@ -20,8 +20,8 @@ var (
 
 var deployments = []workload{worker, server, gated, asker}
 
-// TestRandom runs rounds until one fails. The seed of a round draws its workloads, its cluster and its
-// operations.
+// TestRandom runs rounds until one fails. The seed of a round draws its incidents, its workloads, its
+// cluster and its operations.
 func TestRandom(t *testing.T) {
 	c := openCluster(t)
 	seed := *firstSeed
@@ -29,7 +29,11 @@ func TestRandom(t *testing.T) {
 		seed = uint64(time.Now().Unix())
 	}
 	for began := time.Now(); time.Since(began) < *length && !t.Failed(); seed++ {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { c.round(t, seed) })
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			if t.Run("incidents", func(t *testing.T) { c.compare(t, drawIncidents(seed)) }) {
+				t.Run("operations", func(t *testing.T) { c.round(t, seed) })
+			}
+		})
 	}
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/journal"
 	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
@@ -32,6 +31,7 @@ type run struct {
 	t         *testing.T
 	namespace string
 	workloads []workload
+	addresses map[string]string // of their Services
 	seen      *seen
 	view      atomic.Pointer[view]
 
@@ -45,7 +45,10 @@ func (c *cluster) start(t *testing.T, workloads ...workload) *run {
 	r := &run{cluster: c, Gomega: NewWithT(t), t: t, workloads: workloads, broken: map[string]fault{},
 		namespace: fmt.Sprint("operations-", time.Now().Unix())}
 	r.view.Store(&view{})
-	dir := r.newJournal()
+	r.seen, r.addresses = newSeen(), map[string]string{}
+	for _, w := range workloads {
+		r.seen.journals[w.Name] = journal.New(t, "/usr/local/bin/sh")
+	}
 	// An earlier run leaves its Pods, for a look after a failure.
 	r.must("", "kubectl", "delete", "namespaces", "--selector=operations")
 	r.must("{apiVersion: v1, kind: Namespace, metadata: {labels: {operations: run}, name: "+r.namespace+"}}",
@@ -63,13 +66,15 @@ func (c *cluster) start(t *testing.T, workloads ...workload) *run {
 		}
 	})
 	for _, w := range workloads {
-		manifest, err := w.manifest(r.namespace, dir)
+		manifest, err := w.manifest(r.namespace, r.seen.journals[w.Name].Dir)
 		r.Expect(err).NotTo(HaveOccurred())
 		r.must(manifest, r.kubectl("apply", "--filename=-")...)
 		if w.Selector != "" {
 			service, err := c.api.CoreV1().Services(r.namespace).Get(ctx, w.Name, metav1.GetOptions{})
 			r.Expect(err).NotTo(HaveOccurred())
-			watchers.Go(func() { r.call(ctx, w, service.Spec.ClusterIP+":80") })
+			address := service.Spec.ClusterIP + ":80"
+			r.addresses[w.Name] = address
+			watchers.Go(func() { r.call(ctx, w, address, usualRate) })
 		}
 	}
 	watchers.Go(func() {
@@ -84,19 +89,6 @@ func (c *cluster) start(t *testing.T, workloads ...workload) *run {
 	return r
 }
 
-// newJournal returns the folder of the journal. All machines share the files of this one.
-func (r *run) newJournal() string {
-	dir, err := os.MkdirTemp("", "journal") // t.TempDir fails if a Pod still writes
-	r.Expect(err).NotTo(HaveOccurred())
-	journal, err := os.Create(filepath.Join(dir, "log"))
-	r.Expect(err).NotTo(HaveOccurred())
-	r.Expect(os.Chmod(dir, 0o755)).To(Succeed())
-	r.Expect(journal.Chmod(0o666)).To(Succeed())
-	r.t.Cleanup(func() { _, _ = journal.Close(), os.RemoveAll(dir) })
-	r.seen = newSeen(journal)
-	return dir
-}
-
 // spreadRedis does by hand what an old release needs after an earlier test.
 func (r *run) spreadRedis() {
 	r.Eventually(func() bool { return r.view.Load().current }).WithTimeout(patience).Should(BeTrue())
@@ -109,11 +101,14 @@ func (r *run) spreadRedis() {
 	}
 }
 
-// call sends two requests a second, in turn from each machine that is connected.
-func (r *run) call(ctx context.Context, w workload, address string) {
+// usualRate is how many requests each Service gets in a second.
+const usualRate = 2
+
+// call sends so many requests a second, in turn from each machine that is connected.
+func (r *run) call(ctx context.Context, w workload, address string, rate int) {
 	var open sync.WaitGroup
 	defer open.Wait()
-	for i := 0; sleep(ctx, 500*time.Millisecond); i++ {
+	for i := 0; sleep(ctx, time.Second/time.Duration(rate)); i++ {
 		broken := r.faults()
 		if up := slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return broken[m].cutsOff() }); len(up) > 0 {
 			open.Go(func() { r.seen.request(context.WithoutCancel(ctx), w, up[i%len(up)], address) })
@@ -171,7 +166,7 @@ func (r *run) lastFailure(w workload) time.Duration {
 func (r *run) writer(w workload) (corev1.Pod, bool) {
 	notes := r.seen.notesOf(w)
 	for _, pod := range r.view.Load().named(r.namespace, w.Name) {
-		if len(notes) > 0 && strings.HasPrefix(notes[len(notes)-1].writer, pod.Name+"/") {
+		if len(notes) > 0 && journal.Pod(notes[len(notes)-1].Writer) == pod.Name {
 			return pod, true
 		}
 	}
@@ -202,8 +197,8 @@ func (r *run) printEvidence() {
 	for _, w := range r.workloads {
 		var text strings.Builder
 		if w.singleton() {
-			for _, t := range terms(r.seen.notesOf(w)) {
-				fmt.Fprintf(&text, "%s works for %v\n", t.writer, t.span)
+			for _, t := range journal.Terms(r.seen.notesOf(w)) {
+				fmt.Fprintf(&text, "%s works for %v\n", t.Writer, span{t.From, t.Until})
 			}
 		}
 		r.t.Logf("the journal of %s:\n%s", w.Name, &text)

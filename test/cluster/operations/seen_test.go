@@ -1,11 +1,8 @@
 package operations_test
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -14,15 +11,15 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/journal"
 	"github.com/podlease/podlease/internal/testkit/netns"
 )
 
 // seen collects what the apps wrote and the clients got. Its maps are by the name of a workload.
 type seen struct {
+	journals map[string]journal.Journal
+
 	mu       sync.Mutex
-	journal  *bufio.Reader
-	partial  string // the beginning of the journal's last line
-	notes    map[string][]note
 	answered map[string][]time.Duration // when a client got an answer
 	failed   map[string][]time.Duration // when a client sent a request that failed
 	complete []string                   // the runs of Complete Jobs
@@ -30,35 +27,25 @@ type seen struct {
 	looked   time.Duration // the time of the last view
 }
 
-func newSeen(journal io.Reader) *seen {
+func newSeen() *seen {
 	return &seen{
-		journal: bufio.NewReader(journal), notes: map[string][]note{}, allowed: map[need][]span{},
+		journals: map[string]journal.Journal{}, allowed: map[need][]span{},
 		answered: map[string][]time.Duration{}, failed: map[string][]time.Duration{},
 	}
 }
 
 // notesOf returns the notes of a workload by time.
-func (s *seen) notesOf(w workload) []note {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for {
-		line, err := s.journal.ReadString('\n')
-		if s.partial += line; err != nil {
-			break
-		}
-		var n note
-		if _, err := fmt.Sscan(s.partial, &n.at, &n.workload, &n.writer, &n.finished); err != nil {
-			panic(fmt.Errorf("line %q of the journal: %w", s.partial, err))
-		}
-		s.notes[n.workload], s.partial = append(s.notes[n.workload], n), ""
+func (s *seen) notesOf(w workload) []journal.Note {
+	notes, err := s.journals[w.Name].Read()
+	if err != nil {
+		panic(err)
 	}
-	slices.SortStableFunc(s.notes[w.Name], func(a, b note) int { return cmp.Compare(a.at, b.at) })
-	return slices.Clone(s.notes[w.Name])
+	return notes
 }
 
 func (s *seen) work(w workload) (times []time.Duration) {
 	for _, n := range s.notesOf(w) {
-		times = append(times, n.at)
+		times = append(times, n.At)
 	}
 	return times
 }
@@ -104,7 +91,7 @@ func (s *seen) add(met []need, completeJobs []string) {
 	}
 }
 
-// request calls a Service from a machine, on a new connection.
+// request calls a Service from a machine, on a new connection. The address may have a path.
 func (s *seen) request(ctx context.Context, w workload, machine, address string) {
 	sent := boottime.Now()
 	limit := requestTime
@@ -137,7 +124,7 @@ func get(ctx context.Context, machine, address string, limit time.Duration) erro
 	if err != nil {
 		return err
 	}
-	dial := netns.Dialer(netns.OfNode(machine), address)
+	dial := netns.Dialer(netns.OfNode(machine), request.Host)
 	transport := http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return dial(connecting) },
@@ -146,7 +133,11 @@ func get(ctx context.Context, machine, address string, limit time.Duration) erro
 	if err != nil {
 		return err
 	}
-	return response.Body.Close()
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("status %s", response.Status)
+	}
+	return nil
 }
 
 // clock formats a time of boottime.Now like the times in logs.

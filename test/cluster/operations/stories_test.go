@@ -38,6 +38,7 @@ func TestStories(t *testing.T) {
 			s.tell(r, s.workload)
 		})
 	}
+	t.Run("everyday incidents are no worse than with one replica", func(t *testing.T) { c.compare(t, everydayIncidents) })
 }
 
 // during lets an operation last, and returns that time.
@@ -70,7 +71,7 @@ func (r *run) nextWriter(w workload) (pod corev1.Pod) {
 	before := r.seen.notesOf(w)
 	r.Eventually(func() (began bool) {
 		notes := r.seen.notesOf(w)
-		if len(notes) > 0 && (len(before) == 0 || notes[len(notes)-1].writer != before[len(before)-1].writer) {
+		if len(notes) > 0 && (len(before) == 0 || notes[len(notes)-1].Writer != before[len(before)-1].Writer) {
 			pod, began = r.writer(w)
 		}
 		return began

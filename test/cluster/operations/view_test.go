@@ -118,7 +118,7 @@ func (v view) allows(namespace string, workloads []workload) (met []need) {
 		return nil
 	}
 	for _, w := range workloads {
-		if v.healthy(v.named(namespace, w.Name), true) == 0 {
+		if w.Incident != nil || v.healthy(v.named(namespace, w.Name), true) == 0 { // an incident has its own judge
 			continue
 		}
 		met = append(met, need{w.Name, work})

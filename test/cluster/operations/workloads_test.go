@@ -20,6 +20,8 @@ type workload struct {
 	// Patient clients wait for a hand-over, as docs/traffic.md expects behind the forwarder.
 	Patient bool
 	Journal string
+	// Incident is nil unless the app itself gets a fault.
+	Incident *incident
 	traits
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/cli/adopt"
+	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/gomega"
 )
@@ -220,7 +221,7 @@ func (c chart) run(t *testing.T, cluster testCluster, machine machineSeats) {
 				t.Errorf("%s: %s", e.name, fault)
 			}
 		}
-		if rollingWorker := c.user == nil && c.kind == ""; rollingWorker && events[0].got.control.overlap == 0 {
+		if rollingWorker := c.user == nil && c.kind == ""; rollingWorker && events[0].got.control.overlaps == 0 {
 			t.Error("the rolling update of the control had no two writers, so the journal proves nothing")
 		}
 	})
@@ -240,11 +241,11 @@ func (r *helmRelease) observe(event string, do func(*helmRelease)) result {
 }
 
 // workersNotes leaves out the notes of a server, which only its clients may judge.
-func (r *helmRelease) workersNotes() []note {
+func (r *helmRelease) workersNotes() []journal.Note {
 	if r.chart.user != nil {
 		return nil
 	}
-	return r.journal.read(r)
+	return r.notes()
 }
 
 func (l limits) faults(got comparison) []string {
@@ -279,7 +280,7 @@ func (r *helmRelease) machineDies(machine machineSeats) {
 	machine.revival.pass(r.side)
 	switch after := r.workersNotes(); {
 	case r.chart.user == nil && r.withPodlease:
-		r.Expect(after[len(after)-1].writer).NotTo(Equal(before[len(before)-1].writer), "no standby has taken over")
+		r.Expect(after[len(after)-1].Writer).NotTo(Equal(before[len(before)-1].Writer), "no standby has taken over")
 	case r.chart.user != nil && !r.withPodlease:
 		r.Expect(summarize(r.requests.all(), nil, died, boottime.Now()).idle).
 			To(BeNumerically(">", outage-steady), "the control has survived the machine, so the event proves nothing")

@@ -127,7 +127,7 @@ func reconnect(t *testing.T, node string) {
 // duringJob causes an event while the worker is busy with a job of this length.
 func duringJob(length time.Duration, event func(*side)) func(*side) {
 	return func(s *side) {
-		order := filepath.Join(s.journal.dir, "job")
+		order := filepath.Join(s.journal.Dir, "job")
 		s.Expect(os.WriteFile(order+".new", fmt.Append(nil, length.Seconds()), 0o644)).To(Succeed())
 		s.Expect(os.Rename(order+".new", order)).To(Succeed())
 		s.jobBegins()

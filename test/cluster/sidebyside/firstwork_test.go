@@ -43,13 +43,13 @@ func firstWork(t *testing.T, cluster testCluster) {
 
 // timeToWork applies the manifest, waits for the first note, and deletes the workload again.
 func (s *side) timeToWork() time.Duration {
-	manifest, before := s.manifest(), len(s.journal.read(s))
+	manifest, before := s.manifest(), len(s.notes())
 	s.wait(rand.N(time.Second)) // the last Pod has gone at a tick of the kubelet
 	applied := boottime.Now()
 	s.applyText(manifest)
-	s.Eventually(func() int { return len(s.journal.read(s)) }).WithTimeout(timeout).WithPolling(poll/10).
+	s.Eventually(func() int { return len(s.notes()) }).WithTimeout(timeout).WithPolling(poll/10).
 		Should(BeNumerically(">", before), s.evidence)
-	took := s.journal.read(s)[before].at - applied
+	took := s.notes()[before].At - applied
 	s.Expect(restarts(s)).To(Equal(noRestart), s.evidence)
 	s.kubectl("delete", s.workload.String(), "--cascade=foreground", fmt.Sprint("--timeout=", timeout))
 	return took

@@ -44,7 +44,7 @@ func install(s *side, c chart) *helmRelease {
 			nodeTerm("In", doomedNode))
 	}
 	r.set("podAnnotations: {podlease.io/forward-cpu: 60m}") // so that a node with two cores has room for all Pods
-	r.set("journal: %s", r.journal.dir)
+	r.set("journal: %s", r.journal.Dir)
 	r.merge(adopt.ValuesFile, []byte("{}"))
 	r.upgrade("--install")
 	r.rolledOut()
@@ -74,7 +74,7 @@ func (r *helmRelease) provideVolume() {
 kind: PersistentVolume
 metadata: {name: %s}
 spec: {claimRef: {namespace: %[1]s, name: data}, accessModes: [%s], capacity: {storage: 1Gi}, hostPath: {path: %s},
-  nodeAffinity: %s}`, r.namespace, r.chart.claim, r.journal.dir, affinity), "kubectl", "create", "--filename=-")
+  nodeAffinity: %s}`, r.namespace, r.chart.claim, r.journal.Dir, affinity), "kubectl", "create", "--filename=-")
 	r.Expect(err).NotTo(HaveOccurred())
 }
 

@@ -91,7 +91,7 @@ func (s *side) apply(more ...string) { s.applyText(s.manifest(more...)) }
 func (s *side) manifest(more ...string) string {
 	file, err := os.ReadFile(filepath.Join("testdata", s.row.manifest))
 	s.Expect(err).NotTo(HaveOccurred())
-	manifest := strings.ReplaceAll(string(file), "/JOURNAL", s.journal.dir)
+	manifest := strings.ReplaceAll(string(file), "/JOURNAL", s.journal.Dir)
 	s.workload = findWorkload(s, manifest)
 	if s.withPodlease {
 		return s.patched(manifest, slices.Concat(s.row.patches, more))

@@ -46,7 +46,7 @@ const noRecovery = "no crash recovery"
 
 // crashRecovery is an outcome. It says whether PostgreSQL was killed.
 func crashRecovery(s *side) string {
-	log, err := os.ReadFile(filepath.Join(s.journal.dir, "postgres.log"))
+	log, err := os.ReadFile(filepath.Join(s.journal.Dir, "postgres.log"))
 	s.Expect(err).NotTo(HaveOccurred())
 	s.Expect(bytes.Count(log, []byte("ready to accept connections"))).To(BeNumerically(">", 1), "%s", log)
 	if bytes.Contains(log, []byte("automatic recovery in progress")) {

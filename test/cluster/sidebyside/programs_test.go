@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/podlease/podlease/internal/testkit/journal"
 	"github.com/podlease/podlease/internal/testkit/netns"
 
 	. "github.com/onsi/gomega"
@@ -119,11 +120,11 @@ func postgresUser() (*client, func(*side)) {
 	}
 	return writes.client(500*time.Millisecond, insert), func(s *side) {
 		writes.expectIn(s, func() (string, error) { return s.psql(s.ctx, "SELECT id FROM writes") })
-		migrations := spansOfWriters(s.journal.read(s))
+		migrations := journal.Terms(s.notes())
 		s.Expect(len(migrations)).To(BeNumerically(">", 1))
-		for pod, m := range migrations {
-			during := func(q request) bool { return q.err == nil && q.sent > m.from && q.ended < m.to }
-			s.Expect(slices.ContainsFunc(s.requests.all(), during)).To(BeFalse(), "%s has migrated live data", pod)
+		for _, m := range migrations {
+			during := func(q request) bool { return q.err == nil && q.sent > m.From && q.ended < m.Until }
+			s.Expect(slices.ContainsFunc(s.requests.all(), during)).To(BeFalse(), "%s has migrated live data", m.Writer)
 		}
 	}
 }

@@ -1,12 +1,13 @@
 package sidebyside_test
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/gomega"
 )
@@ -18,22 +19,20 @@ type result struct {
 	// idle is the longest time in which no client got an answer and no job began. A worker that only
 	// finishes its job leaves the next one waiting.
 	idle time.Duration
-	// overlap is the longest time in which two writers of the journal both worked.
-	overlap time.Duration
-	outcome string
+	// overlaps counts the pairs of writers that worked at once.
+	overlaps int
+	outcome  string
 }
 
 func (r result) String() string {
-	return fmt.Sprintf("%d jobs finished, %d of %d requests failed, %s without work, two writers for %s. %s",
-		r.finished, r.failed, r.requests, seconds(r.idle), seconds(r.overlap), r.outcome)
+	return fmt.Sprintf("%d jobs finished, %d of %d requests failed, %s without work, %d overlaps. %s",
+		r.finished, r.failed, r.requests, seconds(r.idle), r.overlaps, r.outcome)
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 
-type span struct{ from, to time.Duration }
-
 // summarize returns the result of the time between from and to.
-func summarize(requests []request, notes []note, from, to time.Duration) (r result) {
+func summarize(requests []request, notes []journal.Note, from, to time.Duration) (r result) {
 	work := []time.Duration{to}
 	for _, q := range requests {
 		if q.ended < from {
@@ -48,13 +47,13 @@ func summarize(requests []request, notes []note, from, to time.Duration) (r resu
 	}
 	for _, n := range notes {
 		switch {
-		case n.word != ended:
-			work = append(work, n.at)
-		case n.at >= from:
+		case n.Word != journal.Ended:
+			work = append(work, n.At)
+		case n.At >= from:
 			r.finished++
 		}
 	}
-	r.idle, r.overlap = longestGap(work, from, to), longestOverlap(spansOfWriters(notes))
+	r.idle, r.overlaps = longestGap(work, from, to), len(journal.Overlaps(notes))
 	return r
 }
 
@@ -64,25 +63,6 @@ func longestGap(work []time.Duration, from, to time.Duration) (gap time.Duration
 		gap, from = max(gap, min(at, to)-from), max(from, at)
 	}
 	return gap
-}
-
-func spansOfWriters(notes []note) map[string]span {
-	spans := map[string]span{}
-	for _, n := range notes {
-		spans[n.writer] = span{cmp.Or(spans[n.writer].from, n.at), n.at}
-	}
-	return spans
-}
-
-func longestOverlap(spans map[string]span) (overlap time.Duration) {
-	for writer, a := range spans {
-		for other, b := range spans {
-			if writer != other {
-				overlap = max(overlap, min(a.to, b.to)-max(a.from, b.from))
-			}
-		}
-	}
-	return overlap
 }
 
 type comparison struct{ control, podlease result }
@@ -118,7 +98,7 @@ func (r row) faults(got comparison) (faults []string) {
 	check(control.finished >= r.jobs, "the control finished %d jobs, want %d", control.finished, r.jobs)
 	check(control.outcome == r.want, "the control ended with %q, want %q", control.outcome, r.want)
 	check(podlease.outcome == r.want, "podlease ended with %q, want %q", podlease.outcome, r.want)
-	check(podlease.overlap == 0, "with podlease, two Pods worked at once for %v", podlease.overlap)
+	check(podlease.overlaps == 0, "with podlease, two Pods worked at once")
 	check(podlease.finished >= control.finished-r.bound.jobs, "podlease finished %d jobs and the control %d, allowed "+
 		"are %d fewer", podlease.finished, control.finished, r.bound.jobs)
 	check(podlease.failed <= control.failed+r.bound.requests, "%d requests failed with podlease and %d in the control, "+
@@ -129,10 +109,13 @@ func (r row) faults(got comparison) (faults []string) {
 }
 
 func TestSummarize(t *testing.T) {
-	const s = time.Second
+	const s, tick, began, ended = time.Second, journal.Tick, journal.Began, journal.Ended
+	at := func(second int, writer string, word journal.Word) journal.Note {
+		return journal.Note{At: time.Duration(second) * s, Writer: writer, Word: word}
+	}
 	for name, c := range map[string]struct {
 		requests []request
-		notes    []note
+		notes    []journal.Note
 		want     result
 	}{
 		"an app that does nothing is idle all the time": {want: result{idle: 10 * s}},
@@ -141,15 +124,15 @@ func TestSummarize(t *testing.T) {
 			want:     result{requests: 3, failed: 1, idle: 7 * s},
 		},
 		"the time without work runs from the last job that begins to the next one": {
-			notes: []note{{11 * s, "a", began}, {18 * s, "a", ended}, {19 * s, "b", began}},
+			notes: []journal.Note{at(11, "a", began), at(18, "a", ended), at(19, "b", began)},
 			want:  result{finished: 1, idle: 8 * s},
 		},
 		"a job that does not end is no work": {
-			notes: []note{{11 * s, "a", began}, {19 * s, "b", tick}}, want: result{idle: 8 * s},
+			notes: []journal.Note{at(11, "a", began), at(19, "b", tick)}, want: result{idle: 8 * s},
 		},
 		"a writer that goes on after the next has begun overlaps with it": {
-			notes: []note{{11 * s, "a", tick}, {14 * s, "b", tick}, {16 * s, "a", tick}, {19 * s, "b", tick}},
-			want:  result{idle: 3 * s, overlap: 2 * s},
+			notes: []journal.Note{at(11, "a", tick), at(14, "b", tick), at(16, "a", tick), at(19, "b", tick)},
+			want:  result{idle: 3 * s, overlaps: 1},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -161,11 +144,11 @@ func TestSummarize(t *testing.T) {
 func TestARowFailsBeyondEachBound(t *testing.T) {
 	g := NewWithT(t)
 	r := row{jobs: 3, bound: bound{jobs: 1, requests: 2, idle: 3 * time.Second}}
-	control := result{finished: 3, failed: 1, idle: time.Second, overlap: time.Minute}
+	control := result{finished: 3, failed: 1, idle: time.Second, overlaps: 1}
 	g.Expect(r.faults(comparison{control, result{finished: 2, failed: 3, idle: 4*time.Second + jitter}})).To(BeEmpty())
 	for _, worse := range []result{
 		{finished: 1}, {finished: 3, failed: 4}, {finished: 3, idle: 5*time.Second + jitter},
-		{finished: 3, overlap: time.Millisecond}, {finished: 3, outcome: "an old Pod stays"},
+		{finished: 3, overlaps: 1}, {finished: 3, outcome: "an old Pod stays"},
 	} {
 		g.Expect(r.faults(comparison{control, worse})).To(HaveLen(1), "%v", worse)
 	}

@@ -25,7 +25,7 @@ func afterOldWorker(wait time.Duration) bound {
 func beginWhenSettled(s *side) {
 	s.rolledOut()
 	s.wait(steady)
-	s.Expect(os.WriteFile(filepath.Join(s.journal.dir, "begin"), nil, 0o600)).To(Succeed())
+	s.Expect(os.WriteFile(filepath.Join(s.journal.Dir, "begin"), nil, 0o600)).To(Succeed())
 }
 
 // These rows check that an app gets its signals, and its time to stop.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/journal"
 	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/gomega"
@@ -46,7 +47,7 @@ type side struct {
 	name         string
 	namespace    string
 	workload     workload
-	journal      journal
+	journal      journal.Journal
 	requests     requestLog
 	callers      [callers]caller
 	calls        atomic.Uint32
@@ -63,7 +64,7 @@ func newSide(p *pair, cluster testCluster, r row, withPodlease bool) *side {
 		s.name = "podlease"
 	}
 	s.namespace = fmt.Sprintf("%s-%s-%04x", r.name, s.name, rand.N(1<<16))
-	s.journal = newJournal(p.t)
+	s.journal = journal.New(p.t, "/bin/sh")
 	for i := range s.callers {
 		s.callers[i].Transport = s.newChannel()
 	}
@@ -97,7 +98,7 @@ func (s *side) measure() result {
 	s.worksWithin(recovery)
 	end := boottime.Now()
 	stopClient()
-	got := summarize(s.requests.all(), s.journal.read(s), s.began, end)
+	got := summarize(s.requests.all(), s.notes(), s.began, end)
 	if s.row.outcome != nil {
 		got.outcome = s.row.outcome(s)
 	}
@@ -114,7 +115,7 @@ func (s *side) worksWithin(limit time.Duration) bool {
 	deadline := boottime.Now() + limit
 	for s.wait(steady); boottime.Now() < deadline; s.wait(poll / 2) {
 		now := boottime.Now()
-		if got := summarize(s.requests.all(), s.journal.read(s), now-steady, now); got.failed == 0 && got.idle < steady/2 {
+		if got := summarize(s.requests.all(), s.notes(), now-steady, now); got.failed == 0 && got.idle < steady/2 {
 			return true
 		}
 	}
@@ -164,7 +165,7 @@ func (s *side) inspect(args ...string) (string, error) {
 
 // evidence describes the side after a failure.
 func (s *side) evidence() string {
-	parts := []string{"the event began at " + wallTime(s.began), s.requests.timeline(), s.journal.timeline()}
+	parts := []string{"the event began at " + wallTime(s.began), s.requests.timeline(), s.timeline()}
 	for _, args := range [][]string{
 		{"get", "pods", "--output=wide", "--label-columns=podlease.io/role"},
 		{"get", "events", "--field-selector=reason!=Pulled,reason!=Created,reason!=Started,reason!=Scheduled"},

@@ -30,10 +30,10 @@ spec:
           trap exit TERM
           echo "$HOSTNAME" >/tmp/index.html
           httpd -f -p 8080 -h /tmp &
-          while :; do echo "$HOSTNAME token=$PODLEASE_FENCING_TOKEN" >>/journal/lines; sleep 0.25; done
+          while :; do /journal/note tick; sleep 0.25; done
         ports: [{name: http, containerPort: 8080}]
         volumeMounts: [{name: journal, mountPath: /journal}]
-      volumes: [{name: journal, hostPath: {path: {{.Journal}}}}]
+      volumes: [{name: journal, hostPath: {path: {{.Journal.Dir}}}}]
 ---
 apiVersion: v1
 kind: Service

@@ -6,7 +6,7 @@
 //	app job     works for 15 s, and also exits with code 0 if SIGTERM interrupts that
 //
 // It listens $START seconds after its start. At SIGTERM, it closes the listener, and works for $STOP
-// seconds more.
+// seconds more. The commands of shop.go have faults instead.
 package main
 
 import (
@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/journal"
 )
 
 const (
@@ -42,33 +43,47 @@ func fail(err error) {
 func run(kind string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	journal, err := os.OpenFile("/journal/log", os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
+	switch kind {
+	case "shop":
+		return runShop(ctx)
+	case "exporter":
+		return runExporter(ctx)
+	case "check":
+		if !answers(ctx, "http://127.0.0.1:8080/ready", time.Minute) {
+			return errors.New("the shop is not ready")
+		}
+		return nil
 	}
 	go serve(ctx)
 	working, end := context.WithCancel(context.Background())
 	defer end()
 	context.AfterFunc(ctx, func() { time.AfterFunc(seconds("STOP"), end) })
 
-	// A writer is a Pod during one unbroken time of work.
 	for began := boottime.Now(); working.Err() == nil; time.Sleep(step) {
-		if kind == "ask" && !active(ctx) {
+		if kind == "ask" && !answers(ctx, os.Getenv("PODLEASE_URL")+"/leader", time.Second) {
 			began = boottime.Now()
 			continue
 		}
-		now, finished := boottime.Now(), "-"
-		if job := os.Getenv("JOB"); kind == "job" && now > began+jobTime {
-			finished = job[strings.LastIndex(job, "-")+1:]
+		note(began, journal.Tick, "")
+		if job := os.Getenv("JOB"); kind == "job" && boottime.Now() > began+jobTime {
+			note(began, journal.Ended, job[strings.LastIndex(job, "-")+1:])
 			end()
-		}
-		_, err := fmt.Fprintln(journal, int64(now), os.Getenv("WORKLOAD"),
-			fmt.Sprint(os.Getenv("HOSTNAME"), "/", began.Milliseconds()), finished)
-		if err != nil {
-			return err
 		}
 	}
 	return nil
+}
+
+// note writes to the journal. began is the start of this unbroken time of work.
+func note(began time.Duration, word journal.Word, job string) {
+	log, err := os.OpenFile("/journal/log", os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		fail(err)
+	}
+	writer := fmt.Sprint(os.Getenv("HOSTNAME"), "/", began.Milliseconds())
+	_, err = fmt.Fprintln(log, journal.Note{At: boottime.Now(), Writer: writer, Word: word, Job: job})
+	if err := errors.Join(err, log.Close()); err != nil {
+		fail(err)
+	}
 }
 
 func seconds(variable string) time.Duration {
@@ -89,10 +104,10 @@ func serve(ctx context.Context) {
 	}
 }
 
-func active(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+func answers(ctx context.Context, url string, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, os.Getenv("PODLEASE_URL")+"/leader", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return false
 	}

@@ -14,6 +14,15 @@
             maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway,
             labelSelector: {matchLabels: {app: {{ .Name }}}}, matchLabelKeys: [pod-template-hash]}],
           volumes: [{name: journal, hostPath: {path: {{ .Journal }}}}],
+          {{- with .Incident }}
+          terminationGracePeriodSeconds: {{ .Grace.Seconds }},
+          {{- if eq .Fault "flap" }}
+          initContainers: [{
+            name: exporter, image: "localhost/operations-app:1", command: [/app, exporter], restartPolicy: Always,
+            readinessProbe: {httpGet: {port: 9100}, periodSeconds: 1, failureThreshold: 1, timeoutSeconds: 5},
+            volumeMounts: [{name: journal, mountPath: /journal}]}],
+          {{- end }}
+          {{- end }}
           containers: [{
             name: app,
             {{- if .BusyBox }}
@@ -28,11 +37,19 @@
             lifecycle: {preStop: {sleep: {seconds: {{ .PreStopSeconds }}}}},
             {{- end }}
             env: [
-              {name: WORKLOAD, value: {{ .Name }}},
               {name: START, value: "{{ .StartSeconds }}"}, {name: STOP, value: "{{ .StopSeconds }}"},
               {name: JOB, valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}}],
-            ports: [{name: http, containerPort: 8080}],
-            {{- if not .Cron }}
+            {{- $unused := and .Incident (eq .Incident.Fault "unused-port") }}
+            ports: [{name: http, containerPort: 8080}{{ if $unused }}, {name: https, containerPort: 8443}{{ end }}],
+            {{- if $unused }}
+            # Without a probe, each crash counts as a failed start.
+            {{- else if .Incident }}
+            readinessProbe: {periodSeconds: 5, timeoutSeconds: 3,
+              {{ if .Incident.ExecProbe }}exec: {command: [/app, check]}{{ else }}httpGet: {port: http, path: /ready}{{ end }}},
+            {{- if .Incident.Liveness }}
+            livenessProbe: {httpGet: {port: http, path: /live}, timeoutSeconds: 5},
+            {{- end }}
+            {{- else if not .Cron }}
             readinessProbe: {httpGet: {port: http}, periodSeconds: 2, initialDelaySeconds: {{ .StartSeconds }}},
             {{- end }}
             volumeMounts: [{name: journal, mountPath: /journal}]}]}
@@ -56,7 +73,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: {{ .Name }}}
 spec:
-  replicas: 2
+  replicas: {{ if and .Incident (not .Annotations) }}1{{ else }}2{{ end }}
   {{- if .Gated }}
   minReadySeconds: 10
   strategy: {rollingUpdate: {maxUnavailable: 1}}
