@@ -205,7 +205,7 @@ func pickWorkload(objects []metav1.Object, name workloadName, namespace string) 
 		if !ok || name.skips(object) {
 			continue
 		}
-		names = append(names, strings.ToLower(w.Kind)+"/"+w.Name)
+		names = append(names, w.Target())
 		if w.Namespace != "" {
 			names[len(names)-1] += " -n " + w.Namespace
 		}

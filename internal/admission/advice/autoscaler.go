@@ -8,17 +8,21 @@ import (
 	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
-func (w Workload) autoscalers(c Cluster) (out []podplan.Finding) {
+// Autoscaler returns the workload's autoscaler, or nil. Kubernetes obeys none if there are two.
+func (w Workload) Autoscaler(c Cluster) *autoscalingv2.HorizontalPodAutoscaler {
 	for _, a := range within(w.Namespace, c.Autoscalers) {
-		out = append(out, w.autoscaled(a)...)
+		if ref := a.Spec.ScaleTargetRef; ref.Kind == w.Kind && ref.Name == w.Name {
+			return a
+		}
 	}
-	return out
+	return nil
 }
 
-// autoscaled checks an autoscaler, if it is the workload's. The utilization of a whole Pod includes
+// autoscaled checks the workload's autoscaler. The utilization of a whole Pod includes
 // the requests of the idle sidecar, so a saturated app can stay below the target.
-func (w Workload) autoscaled(a *autoscalingv2.HorizontalPodAutoscaler) []podplan.Finding {
-	if ref := a.Spec.ScaleTargetRef; ref.Kind != w.Kind || ref.Name != w.Name {
+func (w Workload) autoscaled(c Cluster) []podplan.Finding {
+	a := w.Autoscaler(c)
+	if a == nil {
 		return nil
 	}
 	if w.Standbys() > 0 {

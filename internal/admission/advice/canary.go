@@ -10,15 +10,11 @@ func (w Workload) canary() []podplan.Finding {
 	}
 	const remedy = "to try a revision on a part of the work, give it a workload and a lock of its own"
 	const effect = "the first Pod of a new revision becomes active for its trial, and then does all the work"
-	if w.deployment != nil && w.deployment.Paused && w.replicas > 0 {
+	if w.paused() && w.Replicas > 0 {
 		return podplan.Found(podplan.CanaryTakesAll, remedy, "a paused rollout is no canary: %s", effect)
 	}
-	if w.statefulSet == nil || w.statefulSet.UpdateStrategy.RollingUpdate == nil {
+	if w.partition() == 0 || w.partition() >= w.Replicas {
 		return nil
 	}
-	partition := w.statefulSet.UpdateStrategy.RollingUpdate.Partition
-	if partition == nil || *partition == 0 || *partition >= w.replicas {
-		return nil
-	}
-	return podplan.Found(podplan.CanaryTakesAll, remedy, "partition: %d makes no canary: %s", *partition, effect)
+	return podplan.Found(podplan.CanaryTakesAll, remedy, "partition: %d makes no canary: %s", w.partition(), effect)
 }

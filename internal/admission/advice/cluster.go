@@ -62,3 +62,8 @@ func within[T metav1.Object](namespace string, objects []T) (found []T) {
 	}
 	return found
 }
+
+// NeedsServices reports whether the webhook should read the Services beside the workload.
+func (w Workload) NeedsServices() bool {
+	return w.Forwards() || w.gated() || w.WantsSidecar() && len(w.Unobeyed(Cluster{})) > 0
+}

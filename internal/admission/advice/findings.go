@@ -22,7 +22,7 @@ func (w Workload) Findings(c Cluster) []podplan.Finding {
 	}
 	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),
 		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c), w.longStop(), w.forwarding(c), w.loadBalancers(c),
-		w.lostCapabilities(), w.unusedStandbys(), w.canary(), w.autoscalers(c), c.PodFindings(w.Outline))
+		w.lostCapabilities(), w.unusedStandbys(), w.canary(), w.autoscaled(c), c.PodFindings(w.Outline))
 }
 
 // PodFindings are those [Workload.Findings] that need only a Pod. A running Pod can have more of
@@ -34,14 +34,18 @@ func (c Cluster) PodFindings(o podplan.Outline) []podplan.Finding {
 // misplaced finds settings outside the Pod template, which have no effect (istio/istio#3664). It
 // accepts a setting that the template has too, because many charts annotate both.
 func (w Workload) misplaced() []podplan.Finding {
+	outside := []map[string]string{w.Object.GetAnnotations()}
+	if w.CronJob != nil {
+		outside = append(outside, w.CronJob.JobTemplate.Annotations)
+	}
 	var keys []string
 	for _, k := range podsettings.Keys() {
-		differs := func(outside map[string]string) bool {
-			v, set := outside[k.Name]
+		differs := func(written map[string]string) bool {
+			v, set := written[k.Name]
 			inTemplate := v == w.Template.Annotations[k.Name] || v == w.Template.Labels[k.Name]
 			return set && !inTemplate
 		}
-		if k.Author != podsettings.Podlease && slices.ContainsFunc(w.outside, differs) {
+		if k.Author != podsettings.Podlease && slices.ContainsFunc(outside, differs) {
 			keys = append(keys, k.Name)
 		}
 	}
@@ -109,7 +113,7 @@ func (w Workload) Listens() bool {
 	return c != nil && (len(c.Ports) > 0 || c.ReadinessProbe != nil && c.ReadinessProbe.Exec == nil)
 }
 
-func (w Workload) standbysAreReadyAndIdle() bool { return w.jobSpec == nil && w.Exec && !w.Gated }
+func (w Workload) standbysAreReadyAndIdle() bool { return w.JobSpec == nil && w.Exec && !w.Gated }
 
 // selectedBy reports whether the Service selects the workload's active Pod.
 func (w Workload) selectedBy(s *corev1.Service, c Cluster) bool { return c.selects(s, w.Pod) }
@@ -140,7 +144,7 @@ func (w Workload) mayReachApp(port corev1.ServicePort) bool {
 // unstableLock finds a workload that a program may create anew for each revision or run.
 func (w Workload) unstableLock() []podplan.Finding {
 	hasStableLock := w.Template.Annotations[annotations.Lock] != "" || w.request().CronJob != ""
-	if !w.generated || hasStableLock {
+	if !podplan.Generated(w.Object) || hasStableLock {
 		return nil
 	}
 	return podplan.UnstableLockName(w.Kind + " " + w.Name)

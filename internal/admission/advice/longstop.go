@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -18,7 +17,7 @@ const defaultProgressDeadline = 600
 // longStop finds a Deployment that may report a failed rollout while all is well. Kubernetes sees no
 // progress until the old command has ended, and the new one has passed its trial.
 func (w Workload) longStop() []podplan.Finding {
-	if !w.Exec || w.deployment == nil || w.deployment.Strategy.Type == appsv1.RecreateDeploymentStrategyType ||
+	if !w.Exec || w.Deployment == nil || w.Recreates() ||
 		w.Pod.Annotations[annotations.OnDelete] == annotations.OnDeleteStepDown {
 		return nil
 	}
@@ -26,7 +25,7 @@ func (w Workload) longStop() []podplan.Finding {
 	if s := w.Pod.Spec.TerminationGracePeriodSeconds; s != nil {
 		grace = min(*s, 1<<30)
 	}
-	if s := w.deployment.ProgressDeadlineSeconds; s != nil {
+	if s := w.Deployment.ProgressDeadlineSeconds; s != nil {
 		deadline = int64(*s)
 	}
 	if grace+int64(timing.Trial/time.Second) < deadline {

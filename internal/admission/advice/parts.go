@@ -52,8 +52,8 @@ func (w Workload) Parts(claims []*corev1.PersistentVolumeClaim) (parts []Part) {
 	for _, v := range spec.Volumes {
 		parts = append(parts, w.volumePart(v, claims)...)
 	}
-	if w.statefulSet != nil {
-		for _, claim := range w.statefulSet.VolumeClaimTemplates {
+	if w.StatefulSet != nil {
+		for _, claim := range w.StatefulSet.VolumeClaimTemplates {
 			parts = append(parts, ownVolume(claim.Name)...)
 		}
 	}
@@ -64,7 +64,7 @@ func (w Workload) Parts(claims []*corev1.PersistentVolumeClaim) (parts []Part) {
 
 // StandsBy reports whether a Pod of the workload waits without its app, even if only in a rollout.
 func (w Workload) StandsBy() bool {
-	second := w.replicas > 1 || w.Kind == "DaemonSet" || w.replicas == 1 && w.deployment != nil && w.unavailable() == 0
+	second := w.Several() || w.Replicas == 1 && w.Deployment != nil && w.unavailable() == 0
 	return w.Exec && w.Mode != annotations.ModeCron && second
 }
 

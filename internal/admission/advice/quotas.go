@@ -142,13 +142,13 @@ func (w Workload) quotas(c Cluster, plain, injected *corev1.Pod) (out []podplan.
 			hard, free := q.Spec.Hard[key], q.Spec.Hard[key].DeepCopy()
 			free.Sub(q.Status.Used[key])
 			all := with.DeepCopy()
-			all.Mul(int64(w.replicas))
+			all.Mul(int64(w.Replicas))
 			var room string
 			switch {
 			case with.Cmp(without) == 0:
 				continue
-			case w.replicas > 1 && hard.Cmp(all) < 0:
-				room = fmt.Sprintf("allows %s of %s, which is too little for %d Pods", &hard, key, w.replicas)
+			case w.Replicas > 1 && hard.Cmp(all) < 0:
+				room = fmt.Sprintf("allows %s of %s, which is too little for %d Pods", &hard, key, w.Replicas)
 			case free.Cmp(with) < 0:
 				room = fmt.Sprintf("has %s of %s left, which is too little for another Pod", &free, key)
 			default:

@@ -23,27 +23,24 @@ type Write struct {
 	Pods []corev1.Pod
 }
 
-// Replicas returns spec.replicas, or 0 for a kind without that field.
-func (w Workload) Replicas() int32 { return w.replicas }
-
 // Decide returns the count that podlease.io/standbys gives the workload. The chart repeats for the
 // API server which writes can change their count, in _standbys.tpl.
 func (u Write) Decide() (int32, []podplan.Finding) {
 	stored, written := u.Stored, u.Written
 	wanted := 1 + written.Standbys()
 	switch {
-	case written.replicas != 1 && !u.leavesRaisedCount():
-		return written.replicas, nil
-	case wanted < written.replicas:
+	case written.Replicas != 1 && !u.leavesRaisedCount():
+		return written.Replicas, nil
+	case wanted < written.Replicas:
 		return wanted, podplan.Found(podplan.StandbysRemoved, "for another count, set replicas in a second apply",
 			"podlease lowers replicas from %d to %d, because %s no longer applies to the other Pods",
-			written.replicas, wanted, annotations.Standbys)
+			written.Replicas, wanted, annotations.Standbys)
 	}
 
 	// A count that the workload already has adds no Pod, so a standby stays through each rollout.
 	kept := int32(1)
 	if stored.stopsStandbys() {
-		kept = max(stored.replicas, 1)
+		kept = max(stored.Replicas, 1)
 	}
 	if wanted <= kept {
 		return wanted, nil
@@ -61,7 +58,7 @@ func (u Write) Decide() (int32, []podplan.Finding) {
 func (u Write) leavesRaisedCount() bool {
 	before := u.Stored.Standbys()
 	return before > 0 && before != u.Written.Standbys() &&
-		u.Stored.replicas == 1+before && u.Written.replicas == 1+before
+		u.Stored.Replicas == 1+before && u.Written.Replicas == 1+before
 }
 
 // whyNoStandby says why one more Pod could run the app beside another, or returns an empty string.
@@ -71,11 +68,11 @@ func (u Write) whyNoStandby() string {
 	switch {
 	case u.hasOldPod():
 		return "a Pod runs its app without podlease"
-	case stored.object == nil:
+	case stored.Object == nil:
 		return ""
-	case stored.replicas == 0 && u.Written.holdsBackTemplate():
+	case stored.Replicas == 0 && (u.Written.paused() || u.Written.partition() > 0):
 		return "a paused rollout or a partition starts Pods from the old template"
-	case stored.replicas > 0 && !stored.stopsStandbys():
+	case stored.Replicas > 0 && !stored.stopsStandbys():
 		return "the Pods of today do not wait for the lease"
 	case !stored.rolledOut():
 		return "the last rollout has not finished"
@@ -84,17 +81,17 @@ func (u Write) whyNoStandby() string {
 }
 
 // Grows reports whether a count is above that of the stored workload. Only then a decision needs Pods.
-func (u Write) Grows(replicas int32) bool { return replicas > max(u.Stored.replicas, 1) }
+func (u Write) Grows(replicas int32) bool { return replicas > max(u.Stored.Replicas, 1) }
 
 // Findings checks what only the change of a workload shows.
 func (u Write) Findings() (out []podplan.Finding) {
 	stored, written := u.Stored, u.Written
-	oldTemplate := stored.replicas > 0 && written.guardsMoreThan(stored.WantsSidecar(), stored.Exec)
-	if written.WantsSidecar() && u.Grows(written.replicas) && (oldTemplate || u.hasOldPod()) {
+	oldTemplate := stored.Replicas > 0 && written.guardsMoreThan(stored.WantsSidecar(), stored.Exec)
+	if written.WantsSidecar() && u.Grows(written.Replicas) && (oldTemplate || u.hasOldPod()) {
 		out = podplan.Found(podplan.OldPodsScaled,
 			"add the mode first, and more replicas in a second apply, when the rollout has finished",
 			"replicas grows to %d while old Pods obey no lease, so Kubernetes may add an old Pod, and the app runs twice",
-			written.replicas)
+			written.Replicas)
 	}
 	if written.Standbys() > 0 && stored.Standbys() == 0 { // the webhook sees no autoscaler, so it warns once
 		out = append(out, written.scaledBy("an autoscaler or an operator")...)
@@ -120,24 +117,15 @@ func (w Workload) guardsMoreThan(sidecar, exec bool) bool { return !sidecar || w
 
 // rolledOut reports whether the workload has exactly its replicas, all from its template and Ready.
 func (w Workload) rolledOut() bool {
-	switch o := w.object.(type) {
+	switch o := w.Object.(type) {
 	case *appsv1.Deployment:
 		s := o.Status
 		return s.ObservedGeneration >= o.Generation && s.UnavailableReplicas == 0 &&
-			s.Replicas == w.replicas && s.UpdatedReplicas == w.replicas
+			s.Replicas == w.Replicas && s.UpdatedReplicas == w.Replicas
 	case *appsv1.StatefulSet:
 		s := o.Status
-		return s.ObservedGeneration >= o.Generation && s.ReadyReplicas == w.replicas &&
-			s.Replicas == w.replicas && s.UpdatedReplicas == w.replicas
+		return s.ObservedGeneration >= o.Generation && s.ReadyReplicas == w.Replicas &&
+			s.Replicas == w.Replicas && s.UpdatedReplicas == w.Replicas
 	}
 	return false
-}
-
-// holdsBackTemplate reports whether Kubernetes may create Pods from an earlier template.
-func (w Workload) holdsBackTemplate() bool {
-	if w.deployment != nil {
-		return w.deployment.Paused
-	}
-	update := w.statefulSet.UpdateStrategy.RollingUpdate
-	return update != nil && update.Partition != nil && *update.Partition > 0
 }

@@ -1,9 +1,11 @@
 package advice
 
 import (
+	"fmt"
 	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -32,7 +34,7 @@ func helpersOfRun(o podplan.Outline) []podplan.Finding {
 // review cannot know that code.
 func (w Workload) runHints() []podplan.Finding {
 	var setting string
-	switch spec := w.jobSpec; {
+	switch spec := w.JobSpec; {
 	case spec == nil, w.Pod.Annotations[annotations.RunID] == "":
 		return nil
 	case spec.PodFailurePolicy != nil:
@@ -44,4 +46,19 @@ func (w Workload) runHints() []podplan.Finding {
 	}
 	return podplan.Found(podplan.RunLost, "remove that setting, or let an interrupted command exit with another code",
 		"with %s, an evicted run is lost if its command exits with code 0", setting)
+}
+
+// checkRun refuses a Job with several Pods that all have the same run ID, because only one of them
+// would do its part of the work.
+func (w Workload) checkRun() *field.Error {
+	run, spec := w.Pod.Annotations[annotations.RunID], w.JobSpec
+	if run == "" || spec == nil || spec.CompletionMode != nil && *spec.CompletionMode == batchv1.IndexedCompletion {
+		return nil
+	}
+	pods := replicas(spec.Completions)
+	if pods <= 1 {
+		return nil
+	}
+	return field.Invalid(w.Path.Child("metadata", "annotations").Key(annotations.RunID), run, fmt.Sprintf(
+		"only one of the Job's %d Pods would do its work: set completionMode to Indexed, or use one Pod", pods))
 }

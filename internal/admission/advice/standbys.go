@@ -2,9 +2,7 @@ package advice
 
 import (
 	"fmt"
-	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -36,10 +34,10 @@ func (w Workload) unusedStandbys() []podplan.Finding {
 	if podsettings.Standbys(w.Template.Annotations) == 0 {
 		return nil
 	}
-	if w.deployment == nil && w.statefulSet == nil {
+	if w.Deployment == nil && w.StatefulSet == nil {
 		return podplan.Found(podplan.StandbysUnused, "remove it", "%s has no effect on a %s", annotations.Standbys, w.Kind)
 	}
-	if owner := metav1.GetControllerOfNoCopy(w.object); owner != nil {
+	if owner := metav1.GetControllerOfNoCopy(w.Object); owner != nil {
 		return w.scaledBy(fmt.Sprintf("its owner, the %s %s,", owner.Kind, owner.Name))
 	}
 	return nil
@@ -52,22 +50,15 @@ func (w Workload) scaledBy(other string) []podplan.Finding {
 
 // MissingStandby finds a stored workload that asks for a standby, and has none.
 func (w Workload) MissingStandby() []podplan.Finding {
-	var pods int32
-	switch o := w.object.(type) {
-	case *appsv1.Deployment:
-		pods = o.Status.Replicas
-	case *appsv1.StatefulSet:
-		pods = o.Status.Replicas
-	}
 	switch {
-	case w.Standbys() == 0 || w.replicas == 0:
-	case w.replicas == 1:
+	case w.Standbys() == 0 || w.Replicas == 0:
+	case w.Replicas == 1:
 		return podplan.Found(podplan.StandbyMissing, w.writeAgain(),
 			"%s asks for a standby, but replicas is 1, as after kubectl scale, or after one apply with the mode",
 			annotations.Standbys)
-	case pods == 1:
+	case w.pods == 1:
 		return podplan.Found(podplan.StandbyMissing, "read the events of the "+w.Kind,
-			"%s asks for a standby, but Kubernetes has created only one of %d Pods", annotations.Standbys, w.replicas)
+			"%s asks for a standby, but Kubernetes has created only one of %d Pods", annotations.Standbys, w.Replicas)
 	}
 	return nil
 }
@@ -75,6 +66,6 @@ func (w Workload) MissingStandby() []podplan.Finding {
 // writeAgain advises an empty patch, which passes the webhook. Helm 3 may send no write without a
 // change, and after kubectl scale, Helm 4 reports a conflict.
 func (w Workload) writeAgain() string {
-	return fmt.Sprintf("when the rollout has finished, run kubectl patch %s/%s --namespace %s --patch '{}'",
-		strings.ToLower(w.Kind), w.Name, w.Namespace)
+	return fmt.Sprintf("when the rollout has finished, run kubectl patch %s --namespace %s --patch '{}'",
+		w.Target(), w.Namespace)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -20,7 +19,7 @@ import (
 const parallelUpdatesMinor = 37
 
 // gated reports whether the workload has standbys that are not Ready.
-func (w Workload) gated() bool { return w.Gated && w.replicas > 1 }
+func (w Workload) gated() bool { return w.Gated && w.Replicas > 1 }
 
 // checkReadiness refuses an update strategy if a rollout could never complete, because only the
 // active Pod is Ready.
@@ -29,14 +28,14 @@ func (w Workload) checkReadiness() *field.Error {
 	path := w.Path.Child("metadata", "annotations").Key(annotations.Readiness)
 	switch {
 	case !w.gated():
-	case w.statefulSet != nil && w.statefulSet.PodManagementPolicy != appsv1.ParallelPodManagement:
+	case w.StatefulSet != nil && !w.Parallel():
 		return podplan.WrongReadiness(path, readiness,
 			"does not work with podManagementPolicy OrderedReady, because the StatefulSet would wait for its "+
 				"second Pod forever: set podManagementPolicy to Parallel, or use")
-	case w.deployment != nil && w.unavailable() < w.replicas-1:
+	case w.Deployment != nil && w.unavailable() < w.Replicas-1:
 		return podplan.WrongReadiness(path, readiness, fmt.Sprintf(
 			"does not work with %d replicas and maxUnavailable %d, because an update would never end: "+
-				"use one replica, or a maxUnavailable of at least %d, or", w.replicas, w.unavailable(), w.replicas-1))
+				"use one replica, or a maxUnavailable of at least %d, or", w.Replicas, w.unavailable(), w.Replicas-1))
 	}
 	return nil
 }
@@ -47,23 +46,23 @@ func (w Workload) gatedUpdate(c Cluster) []podplan.Finding {
 		return nil
 	}
 	with := fmt.Sprintf("with %s: %q, only one of %d Pods is Ready", annotations.Readiness,
-		w.Template.Annotations[annotations.Readiness], w.replicas)
+		w.Template.Annotations[annotations.Readiness], w.Replicas)
 	ungated := fmt.Sprintf("%s: %q and a Service that selects %s: %s; "+
 		"Argo CD needs the health check in docs/platforms.md#readiness-gated-workloads",
 		annotations.Readiness, annotations.ReadinessParticipating, c.roleLabel(), annotations.RoleActive)
 	const timesOut = "%s, so an update replaces all Pods, but `kubectl rollout status` and `helm --wait` time out"
 	switch {
-	case w.statefulSet != nil && w.replicas > 2 && c.Minor < parallelUpdatesMinor:
+	case w.StatefulSet != nil && w.Replicas > 2 && c.Minor < parallelUpdatesMinor:
 		return podplan.Found(podplan.UpdateStalls,
 			fmt.Sprintf("delete the other Pods yourself, or use 2 replicas, a Deployment, Kubernetes 1.%d, or %s",
 				parallelUpdatesMinor, ungated),
 			"%s, so on Kubernetes %s an update of this StatefulSet stalls after 2 Pods", with, c.version())
-	case w.statefulSet != nil:
+	case w.StatefulSet != nil:
 		return podplan.Found(podplan.WaitTimesOut, "use one replica, or "+ungated, timesOut, with)
-	case w.deployment.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
+	case w.Recreates():
 		return podplan.Found(podplan.WaitTimesOut, fmt.Sprintf(
 			"for Helm 3 and --wait=legacy, use RollingUpdate with maxUnavailable: %d; "+
-				"for all tools, use one replica, or %s", w.replicas-1, ungated), timesOut, with)
+				"for all tools, use one replica, or %s", w.Replicas-1, ungated), timesOut, with)
 	}
 	return podplan.Found(podplan.WaitTimesOut, "use Helm 3 or --wait=legacy, one replica, or "+ungated,
 		"%s, so an update replaces all Pods, but `kubectl rollout status` and Helm 4's --wait time out", with)
@@ -76,20 +75,16 @@ func (c Cluster) version() string {
 	return fmt.Sprintf("1.%d", c.Minor)
 }
 
-func (w Workload) updatedByHand() bool {
-	return w.statefulSet != nil && w.statefulSet.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
-}
-
 // trialGap finds rollouts in which the Pod on trial is active but not Ready. The controller keeps it
 // unready if Kubernetes would otherwise delete the last Pod of the old revision. A forwarder also
 // reaches an unready Pod.
 func (w Workload) trialGap(c Cluster) []podplan.Finding {
 	var oldPods, minReady int32
 	switch {
-	case w.deployment != nil:
-		oldPods, minReady = w.replicas-w.unavailable(), w.deployment.MinReadySeconds
-	case w.statefulSet != nil && !w.updatedByHand():
-		oldPods, minReady = w.replicas-1, w.statefulSet.MinReadySeconds
+	case w.Deployment != nil:
+		oldPods, minReady = w.Replicas-w.unavailable(), w.Deployment.MinReadySeconds
+	case w.StatefulSet != nil && !w.updatedByHand():
+		oldPods, minReady = w.Replicas-1, w.StatefulSet.MinReadySeconds
 	}
 	trialSeconds := int32(timing.Trial.Seconds())
 	publishes := func(s *corev1.Service) bool {
@@ -108,15 +103,15 @@ func (w Workload) trialGap(c Cluster) []podplan.Finding {
 // unavailable returns how many Pods may be unavailable during an update. With Recreate, this is all
 // Pods.
 func (w Workload) unavailable() int32 {
-	strategy := w.deployment.Strategy
-	if strategy.Type == appsv1.RecreateDeploymentStrategyType {
-		return w.replicas
+	strategy := w.Deployment.Strategy
+	if w.Recreates() {
+		return w.Replicas
 	}
 	value := intstr.FromString("25%")
 	if strategy.RollingUpdate != nil && strategy.RollingUpdate.MaxUnavailable != nil {
 		value = *strategy.RollingUpdate.MaxUnavailable
 	}
-	n, err := intstr.GetScaledValueFromIntOrPercent(&value, int(w.replicas), false)
+	n, err := intstr.GetScaledValueFromIntOrPercent(&value, int(w.Replicas), false)
 	if err != nil {
 		return 0
 	}

@@ -4,8 +4,8 @@ package advice
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -13,166 +13,117 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
-	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
-// Result has the warnings or the refusal for a user who applies a workload.
-type Result struct {
-	// Findings are for a caller that sees the cluster, and shows all of them each time. They have all
-	// warnings, and the hints except those about unseen Services and about the Pod's mesh.
-	Findings []podplan.Finding
-	Warnings []string
-	// Hints are about what the review cannot see or judge, so they may not apply.
-	Hints   []string
-	Refusal error
-	// Pod is the injected trial Pod, or nil.
-	Pod *corev1.Pod
-}
-
-// Workload has the parts of a Deployment, StatefulSet, DaemonSet, Job or CronJob that the review
-// reads.
+// Workload is a Deployment, StatefulSet, DaemonSet, Job or CronJob.
 type Workload struct {
-	Kind      string
-	Namespace string
-	Name      string
+	Kind, Namespace, Name string
+	Object                metav1.Object
 	// Template is the Pod template, and Path its path in the object.
 	Template corev1.PodTemplateSpec
 	Path     *field.Path
-	// Selector is the workload's own.
 	Selector *metav1.LabelSelector
 	// Outline is that of a Pod as the workload's controller would create it.
 	podplan.Outline
 
-	object      metav1.Object
-	outside     []map[string]string // the annotations outside the Pod template
-	generated   bool
-	leftOut     bool // see [Workload.InjectedOnlyIf]
-	job         *batchv1.Job
-	jobSpec     *batchv1.JobSpec // also of a CronJob
-	replicas    int32
-	deployment  *appsv1.DeploymentSpec
-	statefulSet *appsv1.StatefulSetSpec
+	// One of these five is set.
+	Deployment  *appsv1.DeploymentSpec
+	StatefulSet *appsv1.StatefulSetSpec
+	DaemonSet   *appsv1.DaemonSetSpec
+	CronJob     *batchv1.CronJobSpec
+	Job         *batchv1.Job
+	// JobSpec is set for a Job and for a CronJob.
+	JobSpec *batchv1.JobSpec
+
+	// Replicas is 1 unless NamesReplicas, also for a kind without that field.
+	Replicas      int32
+	NamesReplicas bool
+	// WantedPods is the least number of Pods that the workload should have now.
+	WantedPods int32
+	// Failure is why Kubernetes cannot create a Pod. Only a Deployment reports it.
+	Failure string
+
+	pods    int32                    // status.replicas
+	jobs    []corev1.ObjectReference // the active ones of a CronJob
+	leftOut bool                     // see [Workload.InjectedOnlyIf]
 }
 
 // AsWorkload reads a workload. It returns false for other kinds.
 func AsWorkload(object any) (w Workload, ok bool) {
-	template := field.NewPath("spec", "template")
+	w = Workload{Path: field.NewPath("spec", "template"), Replicas: 1, WantedPods: 1}
+	var count *int32
 	switch o := object.(type) {
 	case *appsv1.Deployment:
-		w = workload("Deployment", o, o.Spec.Template, template)
-		w.Selector, w.deployment, w.replicas = o.Spec.Selector, &o.Spec, replicas(o.Spec.Replicas)
+		w.Kind, w.Object, w.Deployment, w.Template = "Deployment", o, &o.Spec, o.Spec.Template
+		w.Selector, count, w.pods = o.Spec.Selector, o.Spec.Replicas, o.Status.Replicas
+		for _, c := range o.Status.Conditions {
+			if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
+				w.Failure = c.Message
+			}
+		}
 	case *appsv1.StatefulSet:
-		w = workload("StatefulSet", o, o.Spec.Template, template)
-		w.Selector, w.statefulSet, w.replicas = o.Spec.Selector, &o.Spec, replicas(o.Spec.Replicas)
+		w.Kind, w.Object, w.StatefulSet, w.Template = "StatefulSet", o, &o.Spec, o.Spec.Template
+		w.Selector, count, w.pods = o.Spec.Selector, o.Spec.Replicas, o.Status.Replicas
 	case *appsv1.DaemonSet:
-		w = workload("DaemonSet", o, o.Spec.Template, template)
-		w.Selector = o.Spec.Selector
+		w.Kind, w.Object, w.DaemonSet, w.Template = "DaemonSet", o, &o.Spec, o.Spec.Template
+		w.Selector, w.WantedPods = o.Spec.Selector, o.Status.DesiredNumberScheduled
 	case *batchv1.Job:
-		w = workload("Job", o, o.Spec.Template, template)
-		w.job, w.jobSpec = o, &o.Spec
+		w.Kind, w.Object, w.Job, w.JobSpec, w.Template = "Job", o, o, &o.Spec, o.Spec.Template
 	case *batchv1.CronJob:
-		w = workload("CronJob", o, o.Spec.JobTemplate.Spec.Template,
-			field.NewPath("spec", "jobTemplate", "spec", "template"))
-		w.jobSpec, w.outside = &o.Spec.JobTemplate.Spec, append(w.outside, o.Spec.JobTemplate.Annotations)
+		w.Kind, w.Object, w.CronJob, w.JobSpec = "CronJob", o, &o.Spec, &o.Spec.JobTemplate.Spec
+		w.Template, w.Path = w.JobSpec.Template, field.NewPath("spec", "jobTemplate", "spec", "template")
+		w.jobs, w.WantedPods = o.Status.Active, int32(len(o.Status.Active)) //nolint:gosec // an object has some MB at most
 	default:
 		return Workload{}, false
 	}
+	if count != nil {
+		w.Replicas, w.NamesReplicas, w.WantedPods = *count, true, *count
+	}
+	w.Namespace, w.Name = w.Object.GetNamespace(), w.Object.GetName()
 	w.Outline = podplan.OutlineOf(w.pod())
 	return w, true
 }
 
-func workload(kind string, o metav1.Object, template corev1.PodTemplateSpec, path *field.Path) Workload {
-	return Workload{
-		Kind: kind, Namespace: o.GetNamespace(), Name: o.GetName(), object: o,
-		Template: template, Path: path, outside: []map[string]string{o.GetAnnotations()}, generated: podplan.Generated(o),
-	}
+// ID returns the workload's namespace and name.
+func (w Workload) ID() string { return w.Namespace + "/" + w.Name }
+
+// Target names the workload for kubectl, as in deployment/orders.
+func (w Workload) Target() string { return strings.ToLower(w.Kind) + "/" + w.Name }
+
+// Owns reports whether the ID of a Pod's owner is that of the workload, or of one of its Jobs.
+func (w Workload) Owns(id string) bool {
+	isJob := func(job corev1.ObjectReference) bool { return id == w.Namespace+"/"+job.Name }
+	return id == w.ID() || slices.ContainsFunc(w.jobs, isJob)
 }
 
-func replicas(n *int32) int32 {
-	if n == nil {
-		return 1
-	}
-	return *n
+// WantsSidecar reports whether the Pod template asks for the sidecar.
+func (w Workload) WantsSidecar() bool {
+	wanted, _ := podsettings.Wanted(w.metadata())
+	return wanted
 }
 
-// Check injects the sidecar into a trial Pod of the workload, and checks the workload and the objects
-// beside it. The check at apply, adopt and doctor all get their findings here.
-func Check(w Workload, settings injection.Settings, c Cluster) Result {
-	c.Minor, c.RoleLabel = settings.KubernetesMinor, settings.RoleLabel
-	plain, request := c.withDefaults(w.Pod), w.request()
-	request.LimitRanges = within(w.Namespace, c.LimitRanges)
-	trial := injection.Inject(plain, request, settings)
-	result := Result{Pod: trial.Pod, Findings: w.Findings(c)}
-	for _, warning := range trial.Warnings {
-		if !slices.Contains(podplan.Texts(result.Findings), warning) {
-			result.Findings = append(result.Findings, podplan.Finding{Kind: podplan.OtherWarning, Problem: warning})
-		}
-	}
-	if trial.Refusal != nil {
-		result.Refusal = fmt.Errorf("%s: %w", w.Path, trial.Refusal)
-	}
-	if trial.Pod == nil {
-		result.Warnings = podplan.Texts(result.Findings)
-		return result
-	}
-	warnings := slices.Concat(result.Findings, w.Unobeyed(c), w.withoutProbe(), w.sizeFindings(c, plain, trial.Pod))
-	hints := slices.Concat(w.runHints(), w.PartFindings(within(w.Namespace, c.Claims)))
-	result.Findings, result.Warnings = slices.Concat(warnings, hints), podplan.Texts(warnings)
-	result.Hints = podplan.Texts(slices.Concat(w.serviceHints(c), injection.MeshFindings(trial.Pod, c.Services...), hints))
-	if refused := cmp.Or(w.checkReadiness(), w.checkRun()); refused != nil {
-		result.Refusal = fmt.Errorf("podlease: %w", w.Blame(refused, w.Path.Child("metadata")))
-	}
-	return result
+func (w Workload) metadata() podsettings.Metadata {
+	return podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
 }
+
+func replicas(n *int32) int32 { return *cmp.Or(n, new(int32(1))) }
 
 func (w Workload) request() podplan.Request {
 	req := podplan.Request{Namespace: w.Namespace}
-	if w.job != nil {
-		return req.WithJob(w.job)
+	if w.Job != nil {
+		return req.WithJob(w.Job)
 	}
 	return req
 }
 
 func (w Workload) pod() *corev1.Pod {
 	owner := metav1.OwnerReference{APIVersion: "apps/v1", Kind: w.Kind, Name: w.Name, Controller: new(true)}
-	if w.Kind == "Job" || w.Kind == "CronJob" {
+	if w.Batch() {
 		owner.APIVersion = "batch/v1"
 	}
 	pod := &corev1.Pod{ObjectMeta: w.Template.ObjectMeta, Spec: w.Template.Spec}
 	pod.Namespace, pod.OwnerReferences = w.Namespace, []metav1.OwnerReference{owner}
 	return pod
-}
-
-// withoutProbe warns if the sidecars cannot check whether the app works. It ignores Jobs, because
-// they end by themselves, and on-loss: exec, because it runs the command only while the Pod is
-// active.
-func (w Workload) withoutProbe() []podplan.Finding {
-	set := w.Template.Annotations
-	endless := w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
-	followsProbe := annotations.FollowsProbes(set[annotations.AppHealth])
-	hasProbe := w.App != nil && w.App.ReadinessProbe != nil
-	if !endless || !followsProbe || w.Exec || hasProbe {
-		return nil
-	}
-	return podplan.Found(podplan.OtherWarning,
-		fmt.Sprintf("add a readinessProbe to the container, "+
-			"or the annotation %s: http://127.0.0.1:PORT/PATH to the Pod template", annotations.AppHealth),
-		"container %q has no readiness probe, so a Pod whose app hangs stays active", w.AppName())
-}
-
-// checkRun refuses a Job with several Pods that all have the same run ID, because only one of them
-// would do its part of the work.
-func (w Workload) checkRun() *field.Error {
-	run, spec := w.Pod.Annotations[annotations.RunID], w.jobSpec
-	if run == "" || spec == nil || spec.CompletionMode != nil && *spec.CompletionMode == batchv1.IndexedCompletion {
-		return nil
-	}
-	pods := replicas(spec.Completions)
-	if pods <= 1 {
-		return nil
-	}
-	return field.Invalid(w.Path.Child("metadata", "annotations").Key(annotations.RunID), run, fmt.Sprintf(
-		"only one of the Job's %d Pods would do its work: set completionMode to Indexed, or use one Pod", pods))
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -92,12 +93,14 @@ type planner struct {
 	Plan
 	wish Wish
 
-	// today is the workload as it is, with the app container that the plan chooses.
-	today    advice.Workload
-	shape    shape
-	services []*corev1.Service // the Services that select the Pods today
-	clients  []link
-	reach    reach
+	// today is the workload as it is, with the app container that the plan chooses, and with the
+	// replicas that an autoscaler or the webhook gives it.
+	today      advice.Workload
+	cluster    advice.Cluster
+	autoscaler *autoscalingv2.HorizontalPodAutoscaler
+	services   []*corev1.Service // the Services that select the Pods today
+	clients    []link
+	reach      reach
 	// parts are the parts that each standby would have. open has those that the user has not
 	// accepted, and they keep the steps from adding a replica.
 	parts, open []advice.Part
@@ -168,7 +171,7 @@ func (p *planner) planForAdopted() {
 
 // newPlanner returns a planner that has made all choices that do not depend on the image.
 func newPlanner(facts Facts, wish Wish) *planner {
-	p := &planner{Facts: facts, wish: wish, shape: shapeOf(facts.Workload)}
+	p := &planner{Facts: facts, wish: wish, cluster: advice.ClusterOf(facts.Beside)}
 	p.today, _ = advice.AsWorkload(facts.Workload)
 	p.Plan = Plan{
 		Kind: p.today.Kind, Namespace: p.today.Namespace, Name: p.today.Name, Annotations: map[string]string{},
@@ -178,7 +181,7 @@ func newPlanner(facts Facts, wish Wish) *planner {
 	if managedByHelm(facts.Workload) {
 		p.Helm = &Chart{Release: releaseOf(facts.Workload)}
 	}
-	p.services = p.today.Services(advice.Cluster{Services: all[*corev1.Service](facts.Beside)})
+	p.services, p.autoscaler = p.today.Services(p.cluster), p.today.Autoscaler(p.cluster)
 	p.future = map[target]metav1.Object{p.workload(): facts.Workload}
 	for _, s := range p.services {
 		p.future[serviceTarget(s)] = s
@@ -226,8 +229,8 @@ func (p *planner) set(key, value string) {
 func (p *planner) afterSteps() (advice.Workload, advice.Cluster) {
 	namespace := p.likeliestNamespace()
 	w, _ := advice.AsWorkload(withNamespace(p.future[p.workload()], namespace))
-	cluster := advice.ClusterOf(p.Beside)
-	cluster.Minor, cluster.Services, cluster.Policies = p.Minor, nil, append(cluster.Policies, p.addedPolicies...)
+	cluster := p.cluster
+	cluster.Minor, cluster.Services, cluster.Policies = p.Minor, nil, slices.Concat(cluster.Policies, p.addedPolicies)
 	for _, s := range p.services {
 		if future, ok := p.future[serviceTarget(s)].(*corev1.Service); ok {
 			cluster.Services = append(cluster.Services, withNamespace(future, namespace))

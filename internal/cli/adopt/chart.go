@@ -21,13 +21,13 @@ func (p *planner) planChart() {
 	p.saveValues()
 	const text = "Upgrade, and wait until the new Pods have podlease."
 	switch apart := p.endsOldPodsFirst(); {
-	case p.shape.cronJob != nil:
+	case p.today.CronJob != nil:
 		p.step("Upgrade. The annotations apply from the next Job on.", p.upgrade())
-	case p.shape.job != nil:
+	case p.today.Job != nil:
 		p.step("When the Job's Pods have ended, delete the Job, and upgrade. Kubernetes cannot change its Pod template.")
-	case p.shape.replicas == 0:
+	case p.today.Replicas == 0:
 		p.step("Upgrade. The workload has 0 replicas: scale it up when its old Pods have ended.", p.upgrade())
-	case apart && !p.shape.keepsPodsApart():
+	case apart && !p.today.KeepsPodsApart():
 		p.warnAboutRollout(apart)
 		p.Steps = append(p.Steps, p.endPods("End the old Pods, which obey no lease."))
 		p.step(text, slices.Concat([]string{p.upgrade()}, p.scaleUp(), p.awaitNewPods())...)
@@ -44,9 +44,9 @@ func (p *planner) planChart() {
 func (p *planner) saveValues() {
 	values := Tree{AnnotationsValue: maps.Clone(p.Annotations)}
 	p.assume(p.workload(), p.Patch)
-	if p.shape.several() && p.needsUnreadyLimit() {
-		values["strategy"] = p.strategy(p.shape.replicas)
-		p.assume(p.workload(), nest("spec.strategy", p.strategy(p.shape.replicas)))
+	if p.today.Several() && p.needsUnreadyLimit() {
+		values["strategy"] = p.strategy(p.today.Replicas)
+		p.assume(p.workload(), nest("spec.strategy", p.strategy(p.today.Replicas)))
 	}
 	p.Steps = append(p.Steps, Step{
 		Text:   "Put these values into " + ValuesFile + ", and check them. Give that file to all later upgrades.",
@@ -57,7 +57,7 @@ func (p *planner) saveValues() {
 
 // needsUnreadyLimit reports whether the strategy must allow standbys that are not Ready.
 func (p *planner) needsUnreadyLimit() bool {
-	return p.gated() && p.shape.deployment != nil && !p.shape.recreates()
+	return p.gated() && p.today.Deployment != nil && !p.today.Recreates()
 }
 
 // endPods returns a step that ends all Pods, and causes no conflict in the next helm upgrade. It
@@ -66,13 +66,13 @@ func (p *planner) needsUnreadyLimit() bool {
 // deletes it, and Helm creates it again.
 func (p *planner) endPods(text string) Step {
 	var commands []string
-	if p.shape.deletesClaims() {
+	if p.today.DeletesClaims() {
 		text += " First upgrade with whenScaled: Retain in your values, or 0 replicas would delete the volumes."
 		commands = append(commands, p.kubectl("wait", string(p.workload()),
 			"--for=jsonpath={.spec.persistentVolumeClaimRetentionPolicy.whenScaled}=Retain", "--timeout=10s"))
 	}
 	stop := p.kubectl("scale", string(p.workload()), "--replicas=0")
-	if p.shape.daemonSet != nil {
+	if p.today.DaemonSet != nil {
 		stop = p.kubectl("delete", string(p.workload()))
 	}
 	return Step{Text: text, Commands: append(commands, stop, p.awaitPods("--for=delete"))}
@@ -82,23 +82,23 @@ func (p *planner) endPods(text string) Step {
 // that renders no replicas would leave them at 0, and for other charts the command changes nothing.
 // Only a rendered chart shows whether the command is needed.
 func (p *planner) scaleUp() []string {
-	if p.shape.daemonSet != nil || p.shape.namesReplicas && p.Workload.GetUID() == "" {
+	if p.today.DaemonSet != nil || p.today.NamesReplicas && p.Workload.GetUID() == "" {
 		return nil
 	}
-	return []string{p.kubectl("scale", string(p.workload()), fmt.Sprint("--replicas=", p.shape.replicas))}
+	return []string{p.kubectl("scale", string(p.workload()), fmt.Sprint("--replicas=", p.today.Replicas))}
 }
 
 // addStandbyToChart makes the standby a step only if the annotations are all that it needs.
 func (p *planner) addStandbyToChart() {
-	if !p.hasStandbys() || !p.shape.several() && p.finalReplicas() <= p.shape.replicas {
+	if !p.hasStandbys() || !p.today.Several() && p.finalReplicas() <= p.today.Replicas {
 		return
 	}
 	needs := p.standbyNeeds()
 	switch {
-	case p.shape.several():
+	case p.today.Several():
 		p.Steps = append(p.Steps, needs...)
-		p.pinAutoscaler(p.shape.replicas, "More replicas would only be more standbys.")
-	case len(needs) > 0 || p.autoscaler() != nil:
+		p.pinAutoscaler(p.today.Replicas, "More replicas would only be more standbys.")
+	case len(needs) > 0 || p.autoscaler != nil:
 		p.Optional, p.standbyIsOptional = append(p.Optional, needs...), true
 	default:
 		p.Annotations[annotations.Standbys] = "1"
@@ -126,7 +126,7 @@ func (p *planner) standbyNeeds() (needs []Step) {
 		needs = append(needs, p.setValues("spec.template.spec", p.affinity(),
 			"Keep all Pods on the machine that has the volume. Without that, a standby may never start."))
 	}
-	if p.needsUnreadyLimit() && !p.shape.several() {
+	if p.needsUnreadyLimit() && !p.today.Several() {
 		needs = append(needs, p.setValues("spec", Tree{"strategy": p.strategy(2)},
 			"Let a rollout go on with one Ready Pod. Without that, podlease refuses a standby, which is never Ready."))
 	}
@@ -161,14 +161,14 @@ func (p *planner) adviseOnChart() {
 	advise := func(step Step) { p.Optional = append(p.Optional, step) }
 	switch {
 	case !p.standbyIsOptional:
-	case p.autoscaler() != nil: // the annotation would compete with the autoscaler
+	case p.autoscaler != nil: // the annotation would compete with the autoscaler
 		p.pinned = 2
 		p.assume(p.workload(), nest("spec", Tree{"replicas": p.pinned}))
 		advise(byHand("For a standby, set the least and the most replicas of %s to 2.", p.scaler()))
 	default:
 		advise(p.standbyStep("Add a standby, but only when the chart renders all of the above."))
 	}
-	if p.shape.cronJob != nil && len(p.jobLimits()) > 0 {
+	if p.today.CronJob != nil && len(p.jobLimits()) > 0 {
 		advise(p.setValues("spec", p.jobLimits(), "Limit the Jobs. Without that, one may start beside a Job without "+
 			"podlease, or long after its time, and many wait while Redis is down."))
 	}
@@ -181,7 +181,7 @@ func (p *planner) adviseOnChart() {
 		advise(p.setValues("spec.template.spec", p.spread(),
 			"Spread the Pods. Without that, a standby may share the active Pod's machine, and die with it."))
 	}
-	if p.shape.recreates() && !p.keepsRecreate() {
+	if p.today.Recreates() && !p.keepsRecreate() {
 		// Helm 4 can return to Recreate only if it has set these limits itself.
 		strategy := Tree{"rollingUpdate": Tree{"maxSurge": "25%", "maxUnavailable": "25%"}}
 		overlay(strategy, p.strategy(p.finalReplicas()))
@@ -203,9 +203,9 @@ func (p *planner) adviseOnChart() {
 func (p *planner) wayBackForChart() []Step {
 	upgrade := p.helm("upgrade", "--reset-values") // without any value, Helm would reuse the last ones
 	switch {
-	case p.shape.job != nil:
+	case p.today.Job != nil:
 		return []Step{byHand("When the Job's Pods have ended, delete the Job, and upgrade without %s.", ValuesFile)}
-	case p.shape.cronJob != nil, !p.stopsStandbys():
+	case p.today.CronJob != nil, !p.stopsStandbys():
 		return []Step{{Text: "Upgrade without " + ValuesFile + ".", Commands: []string{upgrade}}}
 	}
 	return []Step{p.endPods("End all Pods, also before a helm rollback to a revision without podlease."), {

@@ -5,7 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/cli/manifest"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
@@ -25,7 +28,7 @@ func (p *planner) warnOrBlock(format string, args ...any) {
 func (p *planner) otherUsers() (others []advice.Workload) {
 	for _, o := range slices.Concat(p.Beside, p.Elsewhere) {
 		other, ok := advice.AsWorkload(o)
-		isThis := targetOf(other) == p.workload() && other.Namespace == p.Namespace
+		isThis := other.Target() == p.today.Target() && other.Namespace == p.Namespace
 		inRelease := releaseOf(o) == p.Helm.Release || p.FromFiles && (releaseOf(o) == "" || p.Helm.Release == "")
 		if ok && inRelease && !isThis && other.WantsSidecar() {
 			others = append(others, other)
@@ -48,7 +51,7 @@ func (p *planner) twins() []advice.Workload {
 				return true
 			}
 		}
-		return slices.Contains(p.wish.Accept, string(targetOf(other)))
+		return slices.Contains(p.wish.Accept, other.Target())
 	})
 }
 
@@ -56,7 +59,7 @@ func (p *planner) checkTwins() {
 	for _, twin := range p.twins() {
 		p.warnOrBlock("%s %s has the same annotations, so podlease would also let only one of its Pods work: find a value "+
 			"that the chart gives only to %s %s, or give --accept=%s if you want that",
-			twin.Kind, twin.Name, p.Kind, p.Name, targetOf(twin))
+			twin.Kind, twin.Name, p.Kind, p.Name, twin.Target())
 	}
 }
 
@@ -99,6 +102,27 @@ func (p *planner) checkCommand() {
 			p.warnOrBlock("%s is %s, but the image %s starts %s: update the annotation, or give your own command in --command",
 				annotations.Command, value, image, compactJSON(append([]string{}, want...)))
 			return
+		}
+	}
+}
+
+// checkShape finds workloads that the steps cannot change safely.
+func (p *planner) checkShape() {
+	if setting := p.today.RolloutBlocker(); setting != "" {
+		p.block("with %s, Pods without podlease would keep running beside the active one: "+
+			"remove that setting until all Pods have podlease", setting)
+	}
+	if !p.today.Batch() && p.selector() == "" {
+		p.block("spec.selector is missing or wrong: give it labels of the Pod template")
+	}
+	if owner := metav1.GetControllerOf(p.Workload); owner != nil {
+		p.block("%s %s controls this %s, and would undo the steps: set the annotations there",
+			owner.Kind, owner.Name, p.Kind)
+	}
+	for _, other := range all[*manifest.Foreign](p.Beside) {
+		if ref := other.Spec.WorkloadRef; ref.Kind == p.Kind && ref.Name == p.Name {
+			p.block("%s %s runs the Pods of this %s, and adopt has no steps for that kind: "+
+				"add the annotations by hand, in the order of docs/recipes.md", other.Kind, other.Name, p.Kind)
 		}
 	}
 }

@@ -146,12 +146,12 @@ func (p *planner) chooseReach() {
 	case p.Mode == annotations.ModeServer:
 		p.reach = byForwarder
 		p.chooseForwards()
-	case p.Mode != annotations.ModeWorker || p.shape.batch():
+	case p.Mode != annotations.ModeWorker || p.today.Batch():
 	case !slices.ContainsFunc(p.clients, func(l link) bool { return l.service.Spec.Selector[annotations.Role] == "" }):
-	case p.shape.several() && !slices.ContainsFunc(p.clients, p.leadsToApp) && len(p.today.App.Ports) == 0:
+	case p.today.Several() && !slices.ContainsFunc(p.clients, p.leadsToApp) && len(p.today.App.Ports) == 0:
 		p.block("Service %s leads to another container than %q, and only the active Pod would serve it: move %[2]q to "+
 			"a workload of its own, or use --mode server if it gets the requests", p.clients[0].service.Name, p.today.AppName())
-	case p.shape.allowsUnreadyStandbys() &&
+	case (p.today.Deployment != nil || p.today.Parallel()) && // these go on beside an unready Pod
 		!slices.ContainsFunc(p.clients, func(l link) bool { return p.listsUnready(l.service) }):
 		p.reach = byReadiness
 		if !p.today.Gated {
@@ -207,7 +207,7 @@ func (p *planner) otherWorkloads(s *corev1.Service) (others []advice.Workload) {
 			other.Kind = f.Kind
 		}
 		isThis := other.Kind == p.Kind && other.Name == p.Name
-		if ok && !shapeOf(o).batch() && !isThis &&
+		if ok && !other.Batch() && !isThis &&
 			len(other.Services(advice.Cluster{Services: []*corev1.Service{s}})) > 0 {
 			others = append(others, other)
 		}

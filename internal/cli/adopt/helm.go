@@ -64,7 +64,7 @@ func (p *planner) renderCheck() string {
 		check = append(check, "--command", p.wish.Command)
 	}
 	for _, other := range p.otherUsers() {
-		check = append(check, "--accept="+string(targetOf(other)))
+		check = append(check, "--accept="+other.Target())
 	}
 	return p.helm("template", "-f", ValuesFile) + " | " + shell(check...)
 }

@@ -11,8 +11,6 @@ import (
 	jsonpatch "github.com/evanphx/json-patch/v5"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/podlease/podlease/internal/admission/advice"
 )
 
 // Tree is a JSON object in a patch.
@@ -36,9 +34,7 @@ type change struct {
 // target names an object for kubectl, as in deployment/orders.
 type target string
 
-func targetOf(w advice.Workload) target { return target(strings.ToLower(w.Kind) + "/" + w.Name) }
-
-func (p *planner) workload() target { return targetOf(p.today) }
+func (p *planner) workload() target { return target(p.today.Target()) }
 
 func serviceTarget(s *corev1.Service) target { return target("service/" + s.Name) }
 
@@ -125,7 +121,7 @@ func (p *planner) selector() string {
 func (p *planner) timeout() string {
 	minutes := int64(10)
 	if grace := p.today.Pod.Spec.TerminationGracePeriodSeconds; grace != nil {
-		minutes += *grace / 60 * int64(max(p.shape.replicas, 1))
+		minutes += *grace / 60 * int64(max(p.today.Replicas, 1))
 	}
 	return fmt.Sprintf("--timeout=%dm", minutes)
 }

@@ -45,9 +45,9 @@ func (p *planner) chooseMode() {
 
 func (p *planner) likeliestMode() (mode, why string) {
 	switch {
-	case p.shape.cronJob != nil:
+	case p.today.CronJob != nil:
 		return annotations.ModeCron, "it is a CronJob"
-	case p.shape.job != nil:
+	case p.today.Job != nil:
 		return annotations.ModeWorker, "it is a Job, which has no scheduled time"
 	case len(p.services) == 0:
 		return annotations.ModeWorker, "adopt sees no Service that selects the Pods"
@@ -69,11 +69,11 @@ func (p *planner) likeliestMode() (mode, why string) {
 // not count, because they may exist only for availability.
 func (p *planner) scalesOut() string {
 	switch {
-	case p.autoscaler() != nil && p.autoscaler().Spec.MaxReplicas > 2:
+	case p.autoscaler != nil && p.autoscaler.Spec.MaxReplicas > 2:
 		return "an autoscaler adds replicas"
-	case p.shape.replicas > 2:
-		return fmt.Sprintf("%d replicas serve", p.shape.replicas)
-	case p.shape.daemonSet != nil:
+	case p.today.Replicas > 2:
+		return fmt.Sprintf("%d replicas serve", p.today.Replicas)
+	case p.today.DaemonSet != nil:
 		return "a Pod on each Kubernetes node serves"
 	}
 	return ""
@@ -83,7 +83,7 @@ func (p *planner) possibleModes() []Alternative {
 	ask := Alternative{annotations.ModeAsk, "all replicas run, and your code asks before its one task"}
 	server := Alternative{annotations.ModeServer, "the app runs in one Pod, and all Pods pass clients to it"}
 	switch {
-	case p.shape.batch():
+	case p.today.Batch():
 		return []Alternative{{annotations.ModeWorker, "runs must not overlap, but a run may be repeated"}}
 	case slices.ContainsFunc(p.clients, link.defeatsForwarder),
 		len(p.clients) == 0 && len(podplan.ClientPorts(p.today.App)) == 0:

@@ -18,7 +18,7 @@ func (p *planner) canShareMachine() bool {
 	mustSpread := func(c corev1.TopologySpreadConstraint) bool { return c.WhenUnsatisfiable != corev1.ScheduleAnyway }
 	usesHostPort := slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), hasHostPort)
 	keptApart := slices.ContainsFunc(spec.TopologySpreadConstraints, mustSpread) || p.repelsItself()
-	return p.shape.daemonSet == nil && !usesHostPort && !keptApart
+	return p.today.DaemonSet == nil && !usesHostPort && !keptApart
 }
 
 // placement returns fields of the Pod's spec that say where standbys run, and a sentence about them.
@@ -48,7 +48,7 @@ func (p *planner) affinity() Tree {
 func (p *planner) lacksSpread() bool {
 	spec := p.today.Pod.Spec
 	byMachine := func(c corev1.TopologySpreadConstraint) bool { return c.TopologyKey == corev1.LabelHostname }
-	if p.shape.batch() || p.finalReplicas() <= 1 {
+	if p.today.Batch() || p.finalReplicas() <= 1 {
 		return false
 	}
 	placedByUser := p.today.OnOneMachine() || slices.ContainsFunc(spec.TopologySpreadConstraints, byMachine) ||
@@ -65,7 +65,7 @@ func (p *planner) spread() Tree {
 		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
 		LabelSelector: p.today.Selector,
 	}
-	if p.shape.deployment != nil {
+	if p.today.Deployment != nil {
 		added.MatchLabelKeys = []string{appsv1.DefaultDeploymentUniqueLabelKey}
 	}
 	return Tree{"topologySpreadConstraints": append(slices.Clone(p.today.Pod.Spec.TopologySpreadConstraints), added)}

@@ -30,7 +30,7 @@ func (p *planner) onlyNamesPods(s *corev1.Service) bool {
 		sameInOtherService := func(c link) bool { return c.service != s && c.number == l.number }
 		return !p.forMetrics(l) && !slices.ContainsFunc(p.clients, sameInOtherService)
 	}
-	return p.shape.statefulSet != nil && p.shape.statefulSet.ServiceName == s.Name && len(p.clients) > 0 &&
+	return p.today.StatefulSet != nil && p.today.StatefulSet.ServiceName == s.Name && len(p.clients) > 0 &&
 		s.Spec.ClusterIP == corev1.ClusterIPNone && !slices.ContainsFunc(p.linksOf(s), needed)
 }
 
@@ -71,7 +71,7 @@ func (p *planner) hasClients(s *corev1.Service) bool {
 // roleServices returns the Services that must select the active Pod.
 func (p *planner) roleServices() []*corev1.Service {
 	return slices.DeleteFunc(slices.Clone(p.services), func(s *corev1.Service) bool {
-		return !p.stopsStandbys() || p.shape.batch() || !p.reachesStandbys(s)
+		return !p.stopsStandbys() || p.today.Batch() || !p.reachesStandbys(s)
 	})
 }
 
@@ -111,7 +111,7 @@ func (p *planner) selectRole() {
 	}
 	p.checkSharers(services)
 	commands := p.addRole(services)
-	if p.shape.replicas > 0 {
+	if p.today.Replicas > 0 {
 		commands = slices.Insert(commands, 0,
 			p.awaitPods("--for=condition=Ready", annotations.Role+"="+annotations.RoleActive))
 	}

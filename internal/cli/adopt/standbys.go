@@ -37,19 +37,15 @@ var unseenService = advice.Part{
 		"files; give adopt the Services with another --filename, or accept this if there is none",
 }
 
-func (p *planner) claims() []*corev1.PersistentVolumeClaim {
-	return all[*corev1.PersistentVolumeClaim](p.Beside)
-}
-
 // hasStandbys reports whether the workload's other Pods would wait without their app.
 func (p *planner) hasStandbys() bool {
-	return p.stopsStandbys() && !p.shape.batch() && p.Mode != annotations.ModeCron
+	return p.stopsStandbys() && !p.today.Batch() && p.Mode != annotations.ModeCron
 }
 
 // weighParts decides whether the steps may add a replica, and whether it needs a Pod affinity.
 func (p *planner) weighParts() {
 	if p.hasStandbys() {
-		p.parts = p.today.Parts(p.claims())
+		p.parts = p.today.Parts(p.cluster.Claims)
 		switch {
 		case !p.FromFiles || len(p.services) > 0 || !p.today.Listens():
 		case p.Helm == nil || slices.Contains(p.wish.Accept, unseenService.Name):
@@ -70,7 +66,7 @@ func (p *planner) weighParts() {
 				cmp.Or(strings.Join(acceptable, " or "), "no --accept"))
 		}
 	}
-	if p.shape.daemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, hasHarm(advice.OfTheMachine)) {
+	if p.today.DaemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, hasHarm(advice.OfTheMachine)) {
 		p.block("each Pod of this DaemonSet seems to work for its own machine, and podlease would stop all but one: "+
 			"if one Pod can do the work of all, give --mode %s", p.Mode)
 	}
@@ -107,17 +103,17 @@ func (p *planner) mayNotStart() bool {
 
 // finalReplicas is the number of replicas after the steps.
 func (p *planner) finalReplicas() int32 {
-	if p.stopsStandbys() && p.shape.replicas == 1 && p.shape.daemonSet == nil && len(p.open) == 0 {
+	if p.stopsStandbys() && p.today.Replicas == 1 && p.today.DaemonSet == nil && len(p.open) == 0 {
 		return 2
 	}
-	return p.shape.replicas
+	return p.today.Replicas
 }
 
 // addStandbyLater plans a standby for a user who has already followed the steps, and accepts the
 // parts only now.
 func (p *planner) addStandbyLater() {
 	p.weighParts()
-	if p.finalReplicas() > p.shape.replicas {
+	if p.finalReplicas() > p.today.Replicas {
 		p.clients = p.findClients()
 		for _, s := range p.services {
 			if p.reachesStandbys(s) && (p.Helm == nil || p.hasClients(s)) {
@@ -132,7 +128,7 @@ func (p *planner) addStandbyLater() {
 				p.step("Say where the Pods run, and wait for the rollout."+about,
 					p.merge(p.workload(), nest("spec.template.spec", spec)), p.awaitRollout())
 			}
-			p.addStandbys(p.shape.replicas, false)
+			p.addStandbys(p.today.Replicas, false)
 			p.closeTrialGap()
 		}
 	}
@@ -142,25 +138,25 @@ func (p *planner) addStandbyLater() {
 
 // followStandbys counts the replicas that the webhook will add to a manifest.
 func (p *planner) followStandbys() {
-	if p.FromFiles && p.shape.replicas == 1 && p.today.Standbys() > 0 {
-		p.shape.replicas += p.today.Standbys()
-		p.assume(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas}))
+	if p.FromFiles && p.today.Replicas == 1 && p.today.Standbys() > 0 {
+		p.today.Replicas += p.today.Standbys()
+		p.assume(p.workload(), nest("spec", Tree{"replicas": p.today.Replicas}))
 	}
 }
 
 // describeGain sets Gain and GainText from the workload as the steps leave it.
 func (p *planner) describeGain() {
 	w, _ := p.afterSteps()
-	switch s := shapeOf(p.future[p.workload()]); {
-	case s.batch() || s.replicas == 0:
+	switch {
+	case w.Batch() || w.Replicas == 0:
 	case p.standbyIsOptional:
 		p.Gain, p.GainText = Nothing, "nothing without the optional steps, because a standby needs more than annotations"
-	case s.several() && !w.OnOneMachine():
+	case w.Several() && !w.OnOneMachine():
 		p.Gain, p.GainText = FailOver, "a fail-over: another Pod takes over when the active one or its machine fails"
-	case s.overlaps() && p.stopsStandbys() && !p.mayNotStart():
+	case w.Overlaps() && p.stopsStandbys() && !p.mayNotStart():
 		p.Gain, p.GainText = FasterRollouts, "only faster rollouts, in which the old Pod hands over to a new one that "+
 			"has already started: no standby would survive the machine"
-	case s.several():
+	case w.Several():
 		p.Gain, p.GainText = FailOver, "a fail-over when the active Pod fails, but not when the Pods' machine does"
 	default:
 		p.Gain, p.GainText = Nothing, "nothing without a standby: one Pod fails over no faster than today, "+
@@ -179,7 +175,7 @@ func (p *planner) suggestToleration() {
 		return t.Key == corev1.TaintNodeUnreachable && t.TolerationSeconds != nil && *t.TolerationSeconds < 300
 	}
 	hasStandby := p.finalReplicas() != 1 && !p.standbyIsOptional
-	if !p.hasStandbys() || p.shape.deployment == nil || hasStandby || p.mayNotStart() || p.addsAffinity ||
+	if !p.hasStandbys() || p.today.Deployment == nil || hasStandby || p.mayNotStart() || p.addsAffinity ||
 		p.today.OnOneMachine() || slices.ContainsFunc(p.today.Pod.Spec.Tolerations, isShort) {
 		return
 	}

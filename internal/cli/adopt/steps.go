@@ -47,13 +47,13 @@ func (p *planner) planSteps() {
 	switch {
 	case p.Helm != nil:
 		p.planChart()
-	case p.shape.cronJob != nil:
+	case p.today.CronJob != nil:
 		if limits := p.jobLimits(); len(limits) > 0 {
 			p.step("Limit the Jobs. Then none starts beside a Job without podlease, or long after its time, and only one "+
 				"waits while Redis is down.", p.merge(p.workload(), nest("spec", limits)))
 		}
 		p.annotate("Add the annotations. They apply from the next Job on.")
-	case p.shape.job != nil:
+	case p.today.Job != nil:
 		p.annotate("Add the annotations to the manifest, and create the Job again when its Pods have ended. " +
 			"Kubernetes cannot change the Pod template of a Job.")
 		p.Steps[len(p.Steps)-1].Commands = []string{}
@@ -96,10 +96,10 @@ const maxLateness = 3600
 
 func (p *planner) jobLimits() Tree {
 	spec := Tree{}
-	if policy := p.shape.cronJob.ConcurrencyPolicy; policy == "" || policy == batchv1.AllowConcurrent {
+	if policy := p.today.CronJob.ConcurrencyPolicy; policy == "" || policy == batchv1.AllowConcurrent {
 		spec["concurrencyPolicy"] = batchv1.ForbidConcurrent
 	}
-	if p.shape.cronJob.StartingDeadlineSeconds == nil && p.Mode == annotations.ModeCron {
+	if p.today.CronJob.StartingDeadlineSeconds == nil && p.Mode == annotations.ModeCron {
 		spec["startingDeadlineSeconds"] = maxLateness
 	}
 	return spec
@@ -114,9 +114,9 @@ func (p *planner) endsOldPodsFirst() bool {
 		return true
 	case p.wish.FirstRollout == Rolling, p.Mode == annotations.ModeAsk:
 		return false
-	case !p.shape.overlaps(), p.Mode == annotations.ModeWorker && len(p.clients) == 0:
+	case !p.today.Overlaps(), p.Mode == annotations.ModeWorker && len(p.clients) == 0:
 		return true
-	case p.shape.several():
+	case p.today.Several():
 		return false
 	}
 	return p.Mode == annotations.ModeWorker || p.mayNotStart() || p.addsAffinity
@@ -125,21 +125,21 @@ func (p *planner) endsOldPodsFirst() bool {
 func (p *planner) replacePods() {
 	apart := p.endsOldPodsFirst()
 	p.warnAboutRollout(apart)
-	if p.gated() && p.shape.replicas > 0 {
-		p.pinAutoscaler(p.shape.replicas, "Only one Pod will be Ready, so the next steps must know how many there are.")
+	if p.gated() && p.today.Replicas > 0 {
+		p.pinAutoscaler(p.today.Replicas, "Only one Pod will be Ready, so the next steps must know how many there are.")
 	}
-	if apart && p.shape.deployment != nil && !p.shape.recreates() {
+	if apart && p.today.Deployment != nil && !p.today.Recreates() {
 		p.step("Set the strategy Recreate. An old Pod obeys no lease, so it must end before a new one starts.",
 			p.merge(p.workload(), nest("spec.strategy", recreate())))
 	}
 	if p.reach == byForwarder {
 		p.targetNames()
 	}
-	running := p.shape.replicas
+	running := p.today.Replicas
 	switch {
 	case running == 0:
 		p.annotate("Add the annotations. The workload has 0 replicas: scale it up when its old Pods have ended.")
-	case apart && p.shape.deployment == nil && p.shape.overlaps():
+	case apart && p.today.Deployment == nil && p.today.Overlaps():
 		running = p.restart()
 	default:
 		p.roll(apart)
@@ -167,14 +167,14 @@ func minReady() Tree { return Tree{"minReadySeconds": int(timing.Trial.Seconds()
 
 func (p *planner) warnAboutRollout(apart bool) {
 	switch {
-	case p.shape.replicas == 0:
-	case apart && p.shape.overlaps() && len(p.clients) > 0:
+	case p.today.Replicas == 0:
+	case apart && p.today.Overlaps() && len(p.clients) > 0:
 		p.warn("clients find no Pod between the end of the old one and the start of the new one: " +
 			"if old and new Pods may work at once, use --first-rollout=rolling")
-	case !p.shape.overlaps() && len(p.clients) > 0:
+	case !p.today.Overlaps() && len(p.clients) > 0:
 		p.warn("clients find no Pod between the end of the old one and the start of the new one, " +
 			"as in each rollout today")
-	case !apart && p.shape.overlaps() && p.Mode != annotations.ModeAsk && p.ownElection() == "":
+	case !apart && p.today.Overlaps() && p.Mode != annotations.ModeAsk && p.ownElection() == "":
 		p.warn("old Pods work beside the active one until the rollout ends, as in each rollout today: if that does " +
 			"damage, use --first-rollout=recreate, with which clients find no Pod for a while")
 	}
@@ -183,12 +183,12 @@ func (p *planner) warnAboutRollout(apart bool) {
 // roll lets the workload's strategy replace the Pods.
 func (p *planner) roll(apart bool) {
 	text := "Add the annotations, and wait until the new Pods have podlease."
-	if p.shape.statefulSet != nil && !p.shape.several() {
+	if p.today.StatefulSet != nil && !p.today.Several() {
 		text += " The StatefulSet ends its only Pod before it starts the new one."
 	}
-	if p.needsUnreadyLimit() && p.shape.several() && !apart {
+	if p.needsUnreadyLimit() && p.today.Several() && !apart {
 		p.step("Let a rollout go on with one Ready Pod. A standby is never Ready.",
-			p.merge(p.workload(), nest("spec.strategy", p.strategy(p.shape.replicas))))
+			p.merge(p.workload(), nest("spec.strategy", p.strategy(p.today.Replicas))))
 	}
 	p.annotate(text, p.awaitNewPods()...)
 }
@@ -196,9 +196,9 @@ func (p *planner) roll(apart bool) {
 // awaitNewPods waits until all Pods have podlease. Beside a standby that is never Ready, kubectl
 // rollout status would wait forever.
 func (p *planner) awaitNewPods() []string {
-	if p.gated() && p.shape.several() {
+	if p.gated() && p.today.Several() {
 		return []string{
-			p.awaitPods("--for=delete", "!"+annotations.Injected), p.awaitUpdated(p.shape.replicas), p.awaitSidecars(),
+			p.awaitPods("--for=delete", "!"+annotations.Injected), p.awaitUpdated(p.today.Replicas), p.awaitSidecars(),
 		}
 	}
 	return []string{p.awaitRollout(), p.awaitSidecars()}
@@ -217,7 +217,7 @@ const noNode = annotations.Prefix + "adoption"
 
 // stopAndStart returns the patches that end all Pods, and that let them start again.
 func (p *planner) stopAndStart(replicas int32) (stop, start Tree) {
-	if p.shape.daemonSet != nil {
+	if p.today.DaemonSet != nil {
 		const at = "spec.template.spec.nodeSelector"
 		return nest(at, Tree{noNode: "waiting"}), nest(at, Tree{noNode: nil})
 	}
@@ -228,10 +228,10 @@ func (p *planner) stopAndStart(replicas int32) (stop, start Tree) {
 func (p *planner) restart() int32 {
 	stop, start := p.stopAndStart(1)
 	how := "Scale to 0"
-	if p.shape.daemonSet != nil {
+	if p.today.DaemonSet != nil {
 		how = "Select no Kubernetes node"
 	}
-	if p.shape.deletesClaims() {
+	if p.today.DeletesClaims() {
 		p.step("Keep the volumes. With today's policy, the next step would delete them.",
 			p.merge(p.workload(), whenScaled("Retain")))
 	}
@@ -254,15 +254,15 @@ func (p *planner) addStandbys(running int32, apart bool) {
 	if replicas > running {
 		spec["replicas"], text = replicas, "Add standbys. "
 	}
-	recreates := apart || p.shape.recreates()
-	if p.shape.deployment != nil && !p.keepsRecreate() && (recreates || p.gated() && replicas > running) {
+	recreates := apart || p.today.Recreates()
+	if p.today.Deployment != nil && !p.keepsRecreate() && (recreates || p.gated() && replicas > running) {
 		spec["strategy"], text = p.strategy(replicas), text+"Use RollingUpdate, so that a rollout only hands over. "
 	}
 	var commands []string
 	if len(spec) > 0 {
 		commands = append(commands, p.merge(p.workload(), nest("spec", spec)))
 	}
-	if running < p.shape.replicas && p.shape.deletesClaims() {
+	if running < p.today.Replicas && p.today.DeletesClaims() {
 		commands = append(commands, p.merge(p.workload(), whenScaled("Delete")))
 	}
 	if len(commands) > 0 {
@@ -273,7 +273,7 @@ func (p *planner) addStandbys(running int32, apart bool) {
 
 // keepsRecreate reports whether a rollout must not start a new Pod beside the old one.
 func (p *planner) keepsRecreate() bool {
-	return p.mayNotStart() && !p.shape.several() || p.shape.recreates() && (len(p.open) > 0 || !p.stopsStandbys())
+	return p.mayNotStart() && !p.today.Several() || p.today.Recreates() && (len(p.open) > 0 || !p.stopsStandbys())
 }
 
 func recreate() Tree { return Tree{"type": "Recreate", "rollingUpdate": nil} }
@@ -281,10 +281,10 @@ func recreate() Tree { return Tree{"type": "Recreate", "rollingUpdate": nil} }
 // strategy keeps the limits of today, unless only one of the replicas is Ready.
 func (p *planner) strategy(replicas int32) Tree {
 	limits := Tree{}
-	if today := p.shape.deployment.Strategy.RollingUpdate; today != nil && today.MaxSurge != nil {
+	if today := p.today.Deployment.Strategy.RollingUpdate; today != nil && today.MaxSurge != nil {
 		limits["maxSurge"] = today.MaxSurge
 	}
-	if today := p.shape.deployment.Strategy.RollingUpdate; today != nil && today.MaxUnavailable != nil {
+	if today := p.today.Deployment.Strategy.RollingUpdate; today != nil && today.MaxUnavailable != nil {
 		limits["maxUnavailable"] = today.MaxUnavailable
 	}
 	if p.gated() && replicas > 1 {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -44,7 +43,7 @@ func (p *planner) warnAboutSurroundings() {
 		p.warn("%s manages this %s, and may undo a patch: make each patch a change of its values or files, "+
 			"and still run the commands that wait", manager, p.Kind)
 	}
-	if p.shape.job != nil && p.today.Template.Annotations[annotations.Lock] == "" {
+	if p.today.Job != nil && p.today.Template.Annotations[annotations.Lock] == "" {
 		p.warn("the lock has the Job's name, so only the Job's own Pods exclude each other: "+
 			"give other Jobs the same %s", annotations.Lock)
 	}
@@ -56,14 +55,14 @@ func (p *planner) warnAboutSurroundings() {
 		p.warn("podlease stops only container %q: %s also runs in each standby",
 			p.today.AppName(), strings.Join(others, ", "))
 	}
-	if job := p.shape.jobSpec(); job != nil {
+	if job := p.today.JobSpec; job != nil {
 		if job.ActiveDeadlineSeconds != nil {
 			p.warn("activeDeadlineSeconds also counts the wait for the lease, so a Job may fail while another one " +
 				"works: remove it, or limit the time in the command")
 		}
 		return
 	}
-	if p.shape.several() && p.ownElection() == "" {
+	if p.today.Several() && p.ownElection() == "" {
 		p.warn("several Pods work today: afterwards, one Pod must do the work of all")
 	}
 	p.warnAboutHeadless()
@@ -92,40 +91,31 @@ func (p *planner) warnAboutHeadless() {
 	}
 }
 
-func (p *planner) autoscaler() *autoscalingv2.HorizontalPodAutoscaler {
-	for _, a := range all[*autoscalingv2.HorizontalPodAutoscaler](p.Beside) {
-		if ref := a.Spec.ScaleTargetRef; ref.Kind == p.Kind && ref.Name == p.Name {
-			return a
-		}
-	}
-	return nil
-}
-
 // followAutoscaler raises the assumed replicas to the autoscaler's minimum, because a chart with an
 // autoscaler sets no replicas.
 func (p *planner) followAutoscaler() {
-	a := p.autoscaler()
-	if a != nil && a.Spec.MinReplicas != nil && p.shape.replicas > 0 && p.shape.replicas < *a.Spec.MinReplicas {
-		p.shape.replicas = *a.Spec.MinReplicas
-		p.assume(p.workload(), nest("spec", Tree{"replicas": p.shape.replicas}))
+	a := p.autoscaler
+	if a != nil && a.Spec.MinReplicas != nil && p.today.Replicas > 0 && p.today.Replicas < *a.Spec.MinReplicas {
+		p.today.Replicas = *a.Spec.MinReplicas
+		p.assume(p.workload(), nest("spec", Tree{"replicas": p.today.Replicas}))
 	}
 }
 
 // patchesAutoscaler is false if the autoscaler's owner or a chart would undo a patch.
 func (p *planner) patchesAutoscaler() bool {
-	return p.Helm == nil && metav1.GetControllerOf(p.autoscaler()) == nil
+	return p.Helm == nil && metav1.GetControllerOf(p.autoscaler) == nil
 }
 
 // scaler names the object in which the user sets the autoscaler's limits.
 func (p *planner) scaler() string {
-	if owner := metav1.GetControllerOf(p.autoscaler()); owner != nil {
+	if owner := metav1.GetControllerOf(p.autoscaler); owner != nil {
 		return owner.Kind + " " + owner.Name
 	}
-	return "HorizontalPodAutoscaler " + p.autoscaler().Name
+	return "HorizontalPodAutoscaler " + p.autoscaler.Name
 }
 
 func (p *planner) pinAutoscaler(replicas int32, why string) {
-	a := p.autoscaler()
+	a := p.autoscaler
 	if a == nil || !p.stopsStandbys() || replicas == p.pinned && replicas > 0 {
 		return
 	}

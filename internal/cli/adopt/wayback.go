@@ -23,15 +23,15 @@ func (p *planner) planWayBack() {
 	switch {
 	case p.Helm != nil:
 		p.WayBack = append(p.WayBack, p.wayBackForChart()...)
-	case p.shape.job != nil:
+	case p.today.Job != nil:
 		back("Remove the annotations from the manifest, and create the Job again when its Pods have ended.")
-	case p.shape.cronJob != nil, !p.stopsStandbys():
+	case p.today.CronJob != nil, !p.stopsStandbys():
 		back(restore, p.undo()...)
 	default:
-		stop, start := p.stopAndStart(p.shape.replicas)
+		stop, start := p.stopAndStart(p.today.Replicas)
 		stops := []string{p.patch(p.workload(), stop), p.awaitPods("--for=delete")}
 		starts := []string{p.patch(p.workload(), start)}
-		if p.shape.deletesClaims() {
+		if p.today.DeletesClaims() {
 			stops = append([]string{p.patch(p.workload(), whenScaled("Retain"))}, stops...)
 			starts = append(starts, p.patch(p.workload(), whenScaled("Delete")))
 		}
@@ -42,7 +42,7 @@ func (p *planner) planWayBack() {
 	if p.Mode == annotations.ModeAsk {
 		back("When the new Pods run, release code that does its task without asking.")
 	}
-	if a := p.autoscaler(); p.pinned > 0 && !p.patchesAutoscaler() {
+	if a := p.autoscaler; p.pinned > 0 && !p.patchesAutoscaler() {
 		back(fmt.Sprintf("Restore the least and the most replicas of %s.", p.scaler()))
 	} else if p.pinned > 0 {
 		limits := Tree{"minReplicas": a.Spec.MinReplicas, "maxReplicas": a.Spec.MaxReplicas}
@@ -74,7 +74,7 @@ func (p *planner) undo() []string {
 		}
 	}
 	overlay(patch, nest(p.today.Path.Child("metadata", "annotations").String(), exact))
-	if p.shape.deployment != nil { // also if the steps keep it, because a later standby changes it
+	if p.today.Deployment != nil { // also if the steps keep it, because a later standby changes it
 		unstructured.RemoveNestedField(patch, "spec", "strategy")
 		overlay(patch, nest("spec.strategy", p.strategyOfToday()))
 	}
@@ -99,11 +99,11 @@ func overlay(patch map[string]any, tree Tree) {
 
 // strategyOfToday names each field, because the API server adds limits to a RollingUpdate.
 func (p *planner) strategyOfToday() Tree {
-	if p.shape.recreates() {
+	if p.today.Recreates() {
 		return recreate()
 	}
 	limits := Tree{"maxSurge": nil, "maxUnavailable": nil}
-	if today := p.shape.deployment.Strategy.RollingUpdate; today != nil {
+	if today := p.today.Deployment.Strategy.RollingUpdate; today != nil {
 		limits = Tree{"maxSurge": today.MaxSurge, "maxUnavailable": today.MaxUnavailable}
 	}
 	return Tree{"type": "RollingUpdate", "rollingUpdate": limits}

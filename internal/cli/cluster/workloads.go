@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,32 +21,9 @@ import (
 	"github.com/podlease/podlease/internal/admission/advice"
 )
 
-// Workload is an object with a Pod template.
-type Workload struct {
-	advice.Workload
-	// Own is the metadata of the workload itself.
-	Own metav1.Object
-	// ScaledToZero means that the user wants no Pod.
-	ScaledToZero bool
-	// Failure is why Kubernetes cannot create a Pod. Only a Deployment reports it.
-	Failure string
-	// WantedPods is the least number of Pods that the workload should have now.
-	WantedPods int
-
-	jobs []string // the IDs of a CronJob's active Jobs
-}
-
-// Owns reports whether a Pod belongs to the workload.
-func (w Workload) Owns(c Candidate) bool {
-	return c.Workload == w.ID() || slices.Contains(w.jobs, c.Workload)
-}
-
-// ID returns the workload's namespace and name.
-func (w Workload) ID() string { return w.Namespace + "/" + w.Name }
-
 // Workloads lists the kinds that the webhook checks, in a namespace or in all namespaces if it is
 // empty. After an error, the result has the kinds that the user may list.
-func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []Workload, err error) {
+func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []advice.Workload, err error) {
 	apps, batch := appsv1.SchemeGroupVersion.WithResource, batchv1.SchemeGroupVersion.WithResource
 	for _, kind := range []schema.GroupVersionResource{
 		apps("deployments"), apps("statefulsets"), apps("daemonsets"), batch("cronjobs"), batch("jobs"),
@@ -55,7 +31,7 @@ func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []Work
 		objects, failure := listKind[runtime.Object](ctx, c, kind, namespace, "")
 		err = errors.Join(err, failure)
 		for _, object := range objects {
-			if w, ok := newWorkload(object); ok {
+			if w, ok := advice.AsWorkload(object); ok && (w.Job == nil || !isOmitted(w.Job)) {
 				found = append(found, w)
 			}
 		}
@@ -63,36 +39,12 @@ func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []Work
 	return found, err
 }
 
-// newWorkload omits Jobs that have ended or are suspended, and those that users edit through their owner.
-func newWorkload(object runtime.Object) (w Workload, ok bool) {
-	w.Workload, ok = advice.AsWorkload(object)
-	w.Own, _ = object.(metav1.Object)
-	switch o := object.(type) {
-	case *batchv1.Job:
-		rests := slices.ContainsFunc(o.Status.Conditions, func(c batchv1.JobCondition) bool {
-			return c.Status == corev1.ConditionTrue // each type of condition means that the Job starts no Pod
-		})
-		ok, w.WantedPods = !rests && metav1.GetControllerOf(o) == nil, 1
-	case *batchv1.CronJob:
-		for _, job := range o.Status.Active {
-			w.jobs = append(w.jobs, o.Namespace+"/"+job.Name)
-		}
-		w.WantedPods = len(w.jobs)
-	case *appsv1.DaemonSet:
-		w.WantedPods = int(o.Status.DesiredNumberScheduled)
-	case *appsv1.StatefulSet:
-		w.WantedPods = int(*cmp.Or(o.Spec.Replicas, new(int32(1))))
-		w.ScaledToZero = w.WantedPods == 0
-	case *appsv1.Deployment:
-		w.WantedPods = int(*cmp.Or(o.Spec.Replicas, new(int32(1))))
-		w.ScaledToZero = w.WantedPods == 0
-		for _, c := range o.Status.Conditions {
-			if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
-				w.Failure = c.Message
-			}
-		}
-	}
-	return w, ok
+// isOmitted reports whether a Job has ended or is suspended, or users edit it through its owner.
+func isOmitted(job *batchv1.Job) bool {
+	rests := slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+		return c.Status == corev1.ConditionTrue // each type of condition means that the Job starts no Pod
+	})
+	return rests || metav1.GetControllerOf(job) != nil
 }
 
 // HasReadyEndpoint reports whether a Service sends connections to a Pod. If the Service has ports,

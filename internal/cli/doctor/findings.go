@@ -15,7 +15,6 @@ import (
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
-	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -28,7 +27,7 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 	facts.Minor, facts.Services, facts.Defaults = e.Minor(ctx), e.services, e.installed.sizes()
 	reported := map[string][]podplan.Finding{} // by namespace
 	for _, w := range e.workloads {
-		if wantsSidecar(w.Own) && !wantsSidecar(&w.Template) {
+		if wantsSidecar(w.Object) && !w.WantsSidecar() {
 			e.report(sidecarMissing, redischeck.Warning, fmt.Sprintf("move the annotation to %s.metadata.annotations", w.Path),
 				"%s has podlease.io/mode or podlease.io/inject itself, and no Pod with the sidecar", w.ID())
 			continue
@@ -55,7 +54,7 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 
 // surroundings lists the kinds that the review reads, except Services.
 func (e *examination) surroundings(ctx context.Context) (objects []metav1.Object) {
-	if len(e.candidates) == 0 && !slices.ContainsFunc(e.workloads, cluster.Workload.WantsSidecar) {
+	if len(e.candidates) == 0 && !slices.ContainsFunc(e.workloads, advice.Workload.WantsSidecar) {
 		return nil
 	}
 	core := corev1.SchemeGroupVersion.WithResource
@@ -80,11 +79,11 @@ func (e *examination) surroundings(ctx context.Context) (objects []metav1.Object
 
 // review reports the findings of a workload, and returns them. Most users cannot read the
 // controller's settings, so the trial injection allows all that an installation can allow.
-func (e *examination) review(w cluster.Workload, facts advice.Cluster) []podplan.Finding {
+func (e *examination) review(w advice.Workload, facts advice.Cluster) []podplan.Finding {
 	facts.RoleLabel = e.roleLabels[len(e.roleLabels)-1]
-	pods := 0
+	var pods int32
 	for _, c := range e.candidates {
-		if w.Owns(c) {
+		if w.Owns(c.Workload) {
 			facts.RoleLabel = c.RoleLabel()
 			pods++
 		}
@@ -92,7 +91,7 @@ func (e *examination) review(w cluster.Workload, facts advice.Cluster) []podplan
 	lacksPods := pods < w.WantedPods || w.Failure != ""
 	meta := podsettings.Metadata{Annotations: w.Template.Annotations, Labels: w.Template.Labels}
 	typos := podsettings.Unknown(meta, facts.Installation())
-	findings := slices.Concat(advice.CheckOffline(w.Workload, facts).Findings, w.MissingStandby())
+	findings := slices.Concat(advice.CheckOffline(w, facts).Findings, w.MissingStandby())
 	for _, f := range findings {
 		if f.Kind == podplan.LeaseNotObeyed { // e.unobeyed reports this, and knows whether the app asks
 			continue

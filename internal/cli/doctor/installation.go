@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/redischeck"
@@ -29,7 +30,7 @@ type examination struct {
 	answers    []cluster.Answer
 	components []*corev1.Pod // the Pods of the controller and of Redis that the chart deploys
 	services   []*corev1.Service
-	workloads  []cluster.Workload
+	workloads  []advice.Workload
 	roleLabels []string        // the default key, and then the other keys that sidecars use
 	installed  installedConfig // empty if the user may not read it
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -47,7 +48,7 @@ type backends struct {
 	roleKey   string     // the role label in the selector, or empty
 	others    labels.Set // the rest of the selector
 	pods      []backend
-	workloads []cluster.Workload
+	workloads []advice.Workload
 	holder    *cluster.Candidate // an active Pod of the same lock that the Service does not select
 }
 
@@ -71,7 +72,7 @@ func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
 		}
 	}
 	for _, w := range e.workloads {
-		if w.Namespace != s.Namespace || !wantsSidecar(&w.Template) {
+		if w.Namespace != s.Namespace || !w.WantsSidecar() {
 			continue
 		}
 		ours = ours || w.Name == s.Name
@@ -134,10 +135,10 @@ func (b backends) withoutPods() cause {
 			text: "no Pod with a sidecar has the labels " + labels.FormatLabels(b.others),
 		}
 	}
-	w := b.workloads[max(0, slices.IndexFunc(b.workloads, func(w cluster.Workload) bool { return !w.ScaledToZero }))]
+	w := b.workloads[max(0, slices.IndexFunc(b.workloads, func(w advice.Workload) bool { return w.Replicas > 0 }))]
 	subject := w.Kind + " " + w.ID()
 	switch {
-	case w.ScaledToZero:
+	case w.Replicas == 0:
 		return cause{text: subject + " has 0 replicas", advice: "scale it up, if you need the Service"}
 	case w.Failure != "":
 		return cause{text: subject + " cannot create Pods: " + w.Failure, advice: "fix what the message says"}

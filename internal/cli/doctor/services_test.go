@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -25,7 +26,7 @@ func newShop() *shop {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
 		Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": "web", annotations.Role: "active"}},
 	}}
-	s.answers, s.workloads = make([]cluster.Answer, 2), make([]cluster.Workload, 1)
+	s.answers, s.workloads = make([]cluster.Answer, 2), make([]advice.Workload, 1)
 	for i, name := range []string{"a", "b"} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
 			Namespace: "shop", Name: name, Annotations: map[string]string{},
@@ -38,7 +39,7 @@ func newShop() *shop {
 	}
 	s.a, s.b, s.answers[0].Active = &s.candidates[0], &s.candidates[1], true
 	w := &s.workloads[0]
-	w.Kind, w.Namespace, w.Name = "Deployment", "shop", "web"
+	w.Kind, w.Namespace, w.Name, w.Replicas = "Deployment", "shop", "web", 2
 	w.Template.Labels = map[string]string{"app": "web", annotations.Inject: "true"}
 	return s
 }
@@ -63,7 +64,7 @@ var causes = map[string]func(s *shop){
 		s.service.Spec.Selector["app"] = "wbe"
 	},
 
-	"Deployment shop/web has 0 replicas": func(s *shop) { s.candidates, s.workloads[0].ScaledToZero = nil, true },
+	"Deployment shop/web has 0 replicas": func(s *shop) { s.candidates, s.workloads[0].Replicas = nil, 0 },
 	"cannot create Pods: exceeded quota": func(s *shop) { s.candidates, s.workloads[0].Failure = nil, "exceeded quota" },
 	"shop/web has no Pod with a sidecar": func(s *shop) { s.candidates = nil },
 	"the label podlease.io/role=leader":  func(s *shop) { s.service.Spec.Selector[annotations.Role] = "leader" },

@@ -51,7 +51,7 @@ func (w *Workloads) services(ctx context.Context, workload advice.Workload) (out
 
 // pods returns the Pods of a workload whose count grows, or nil if it cannot read them.
 func (w *Workloads) pods(ctx context.Context, write advice.Write) (out []corev1.Pod) {
-	if !write.Grows(write.Written.Replicas()) {
+	if !write.Grows(write.Written.Replicas) {
 		return nil
 	}
 	w.lookUp(ctx, func(ctx context.Context) {

@@ -46,7 +46,7 @@ func (s *Standbys) Handle(ctx context.Context, req admission.Request) admission.
 	write.Stored, write.Written = write.Stored.InjectedOnlyIf(s.Injected), write.Written.InjectedOnlyIf(s.Injected)
 	log := s.Log.WithValues("kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name)
 	replicas, findings := write.Decide()
-	written := write.Written.Replicas()
+	written := write.Written.Replicas
 	if replicas > written && write.Grows(replicas) {
 		if write.Pods, err = podsOf(ctx, s.Live, write.Written); err != nil {
 			log.Error(err, "workload not admitted")
