@@ -10,10 +10,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -90,12 +87,10 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 	if f.Beside, err = k.Objects(ctx, cluster.Services, namespace); err != nil {
 		return f, err
 	}
+	skip := func(_ string, err error) { f.Unread = append(f.Unread, err) }
+	f.Beside = append(f.Beside, k.Surroundings(ctx, namespace, skip)...)
 	apps := appsv1.SchemeGroupVersion.WithResource
 	for _, kind := range []schema.GroupVersionResource{
-		corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"),
-		corev1.SchemeGroupVersion.WithResource("limitranges"), corev1.SchemeGroupVersion.WithResource("resourcequotas"),
-		autoscalingv2.SchemeGroupVersion.WithResource("horizontalpodautoscalers"),
-		networkingv1.SchemeGroupVersion.WithResource("networkpolicies"),
 		apps("deployments"), apps("statefulsets"), apps("daemonsets"),
 	} {
 		objects, err := k.Objects(ctx, kind, namespace)

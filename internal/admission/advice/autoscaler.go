@@ -33,8 +33,7 @@ func (w Workload) autoscaled(c Cluster) []podplan.Finding {
 	}
 	for _, m := range a.Spec.Metrics {
 		if m.Resource != nil && m.Resource.Target.Type == autoscalingv2.UtilizationMetricType {
-			return podplan.Found(podplan.SidecarCounts,
-				fmt.Sprintf("use a metric of the type ContainerResource for container %q", w.AppName()),
+			return found(fmt.Sprintf("use a metric of the type ContainerResource for container %q", w.AppName()),
 				"the autoscaler %s counts the sidecar's %s too, so it scales late or never", a.Name, m.Resource.Name)
 		}
 	}

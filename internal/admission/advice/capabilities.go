@@ -15,7 +15,7 @@ var lowPorts = corev1.Sysctl{Name: "net.ipv4.ip_unprivileged_port_start", Value:
 
 // lostCapabilities finds an app that can get its capabilities only from its program's file. Without
 // privilege escalation, the kernel grants them only if podlease exec has them too.
-func (w Workload) lostCapabilities() []podplan.Finding {
+func (w Workload) lostCapabilities(Cluster) []podplan.Finding {
 	if !w.Exec || w.App == nil || w.App.SecurityContext == nil || w.App.SecurityContext.Capabilities == nil {
 		return nil
 	}
@@ -28,8 +28,7 @@ func (w Workload) lostCapabilities() []podplan.Finding {
 	if !nonRoot || *cmp.Or(own.AllowPrivilegeEscalation, new(true)) || len(lost) == 0 {
 		return nil
 	}
-	return podplan.Found(podplan.CapabilitiesLost,
-		"for a port below 1024, set the sysctl "+lowPorts.Name+"=0; for other needs, allowPrivilegeEscalation: true",
+	return found("for a port below 1024, set the sysctl "+lowPorts.Name+"=0; for other needs, allowPrivilegeEscalation: true",
 		"with %s, the non-root container %q loses the capabilities %v",
 		w.Setting(annotations.OnLoss), w.App.Name, lost)
 }

@@ -2,54 +2,118 @@ package advice
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
-// Result has the warnings or the refusal for a user who applies a workload.
+// Finding is a finding with its row of the catalogue.
+type Finding struct {
+	podplan.Finding
+	Rating
+}
+
+// Result is the result of a check.
 type Result struct {
-	// Findings are for a caller that sees the cluster, and shows all of them each time. They have all
-	// warnings, and the hints except those about unseen Services and about the Pod's mesh.
-	Findings []podplan.Finding
-	Warnings []string
-	// Hints are about what the review cannot see or judge, so they may not apply.
-	Hints   []string
-	Refusal error
+	Findings []Finding
 	// Pod is the injected trial Pod, or nil.
 	Pod *corev1.Pod
 }
 
 // Check injects the sidecar into a trial Pod of the workload, and checks the workload and the objects
 // beside it. The check at apply, adopt and doctor all get their findings here.
-func Check(w Workload, settings injection.Settings, c Cluster) Result {
+func Check(w Workload, settings injection.Settings, c Cluster, audience Audience) Result {
 	c.Minor, c.RoleLabel = settings.KubernetesMinor, settings.RoleLabel
-	plain, request := c.withDefaults(w.Pod), w.request()
+	request := w.request()
 	request.LimitRanges = within(w.Namespace, c.LimitRanges)
-	trial := injection.Inject(plain, request, settings)
-	result := Result{Pod: trial.Pod, Findings: w.Findings(c)}
-	for _, warning := range trial.Warnings {
-		if !slices.Contains(podplan.Texts(result.Findings), warning) {
-			result.Findings = append(result.Findings, podplan.Finding{Kind: podplan.OtherWarning, Problem: warning})
+	w.trial = injection.Inject(c.withDefaults(w.Pod), request, settings)
+	return Result{w.Findings(c, audience), w.trial.Pod}
+}
+
+// CheckOffline is [Check] outside the controller. Without [Cluster.Installed], it assumes the default
+// times and sizes, and otherwise allows all that an installation can allow.
+func CheckOffline(w Workload, c Cluster, audience Audience) Result {
+	settings := injection.Settings{
+		Installation: *cmp.Or(c.Installed, &podsettings.Installation{
+			CrossNamespaceLocks: true, Quarantine: new(24 * time.Hour),
+			Quorums: []string{podsettings.QuorumOf(w.Template.Annotations)},
+		}),
+		KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool", Quorums: map[string]injection.QuorumSettings{},
+	}
+	settings.RoleLabel, settings.RestartAllContainers = c.RoleLabel, true
+	for _, name := range settings.Installation.Quorums {
+		settings.Quorums[name] = injection.QuorumSettings{Nodes: []string{"redis"}}
+	}
+	return Check(w, settings, c, audience)
+}
+
+// CheckPod checks a Pod that has the sidecar.
+func CheckPod(pod *corev1.Pod, c Cluster) []Finding {
+	return Workload{Outline: podplan.OutlineOf(pod), trial: injection.Result{Pod: pod}}.Findings(c, DoctorsPods)
+}
+
+// Findings runs the catalogue for an audience. Outside [Check], it makes no trial injection, and
+// omits what needs one.
+func (w Workload) Findings(c Cluster, audience Audience) (out []Finding) {
+	reached, said := exists, map[string]bool{}
+	switch {
+	case w.trial.Pod != nil:
+		reached = injected
+	case w.WantsSidecar():
+		reached = asks
+	}
+	for _, r := range catalogue {
+		if r.check == nil || r.Audience&audience == 0 || r.stage > reached {
+			continue
+		}
+		for _, f := range r.check(w, c) {
+			if !said[f.String()] { // the trial repeats some findings as its warnings
+				out, said[f.String()] = append(out, r.rate(f)), true
+			}
 		}
 	}
-	if trial.Refusal != nil {
-		result.Refusal = fmt.Errorf("%s: %w", w.Path, trial.Refusal)
+	return out
+}
+
+func (r row) rate(f podplan.Finding) Finding {
+	if f.Kind = cmp.Or(f.Kind, r.kind); f.Kind != r.kind {
+		r = catalogue[slices.IndexFunc(catalogue, func(other row) bool { return other.kind == f.Kind })]
 	}
-	if trial.Pod == nil {
-		result.Warnings = podplan.Texts(result.Findings)
-		return result
+	return Finding{f, r.Rating}
+}
+
+// found returns one finding, which gets the kind of its check's row.
+func found(remedy, format string, args ...any) []podplan.Finding {
+	return podplan.Found("", remedy, format, args...)
+}
+
+func (w Workload) refused(Cluster) []podplan.Finding {
+	if w.trial.Refusal != nil {
+		return found("", "%s: %v", w.Path, w.trial.Refusal)
 	}
-	warnings := slices.Concat(result.Findings, w.Unobeyed(c), w.withoutProbe(), w.sizeFindings(c, plain, trial.Pod))
-	hints := slices.Concat(w.runHints(), w.PartFindings(within(w.Namespace, c.Claims)))
-	result.Findings, result.Warnings = slices.Concat(warnings, hints), podplan.Texts(warnings)
-	result.Hints = podplan.Texts(slices.Concat(w.serviceHints(c), injection.MeshFindings(trial.Pod, c.Services...), hints))
-	if refused := cmp.Or(w.checkReadiness(), w.checkRun()); refused != nil {
-		result.Refusal = fmt.Errorf("podlease: %w", w.Blame(refused, w.Path.Child("metadata")))
+	if wrong := cmp.Or(w.checkReadiness(), w.checkRun()); wrong != nil && w.trial.Pod != nil {
+		return found("", "podlease: %v", w.Blame(wrong, w.Path.Child("metadata")))
 	}
-	return result
+	return nil
+}
+
+// podWarnings returns the warnings that each new Pod gets.
+func (w Workload) podWarnings(Cluster) (out []podplan.Finding) {
+	for _, warning := range w.trial.Warnings {
+		out = append(out, podplan.Finding{Problem: warning})
+	}
+	return out
+}
+
+// unknownKeys returns those podWarnings that are about a misspelled or misplaced key.
+func (w Workload) unknownKeys(c Cluster) []podplan.Finding {
+	unknown := podsettings.Unknown(w.metadata(), podsettings.Installation{RoleLabel: c.RoleLabel})
+	return slices.DeleteFunc(w.podWarnings(c), func(f podplan.Finding) bool {
+		return !slices.Contains(unknown, f.Problem)
+	})
 }

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // Cluster has what the checks know about the cluster of a workload. Each caller adds the objects
@@ -18,8 +19,10 @@ type Cluster struct {
 	Minor int
 	// RoleLabel is the key of the role label; empty means the default.
 	RoleLabel string
-	// Defaults are the installation's values of annotations, as far as [CheckOffline] knows them.
-	Defaults map[string]string
+	// Installed has the controller's settings for [CheckOffline]. It is nil if they are unknown.
+	Installed *podsettings.Installation
+	// Write is the request that the webhook checks.
+	Write Write
 
 	// The webhook reads only Services, if [Workload.NeedsServices], and claims.
 	Services    []*corev1.Service
@@ -65,5 +68,5 @@ func within[T metav1.Object](namespace string, objects []T) (found []T) {
 
 // NeedsServices reports whether the webhook should read the Services beside the workload.
 func (w Workload) NeedsServices() bool {
-	return w.Forwards() || w.gated() || w.WantsSidecar() && len(w.Unobeyed(Cluster{})) > 0
+	return w.Forwards() || w.gated() || w.WantsSidecar() && len(w.unobeyed(Cluster{})) > 0
 }

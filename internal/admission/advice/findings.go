@@ -4,36 +4,22 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// Findings checks a workload. It needs no settings of the installation.
-func (w Workload) Findings(c Cluster) []podplan.Finding {
-	if !w.WantsSidecar() {
-		return w.misplaced()
-	}
-	return slices.Concat(w.misplaced(), w.selectorHasRole(c), w.Guess(), w.unstableLock(),
-		w.reachesStandbys(c), w.gatedUpdate(c), w.trialGap(c), w.longStop(), w.forwarding(c), w.loadBalancers(c),
-		w.lostCapabilities(), w.unusedStandbys(), w.canary(), w.autoscaled(c), c.PodFindings(w.Outline))
-}
-
-// PodFindings are those [Workload.Findings] that need only a Pod. A running Pod can have more of
-// them than its template, because other webhooks add containers.
-func (c Cluster) PodFindings(o podplan.Outline) []podplan.Finding {
-	return slices.Concat(c.policyFindings(o), helpersOfRun(o))
-}
-
 // misplaced finds settings outside the Pod template, which have no effect (istio/istio#3664). It
 // accepts a setting that the template has too, because many charts annotate both.
-func (w Workload) misplaced() []podplan.Finding {
+func (w Workload) misplaced(Cluster) []podplan.Finding {
 	outside := []map[string]string{w.Object.GetAnnotations()}
 	if w.CronJob != nil {
 		outside = append(outside, w.CronJob.JobTemplate.Annotations)
@@ -52,7 +38,7 @@ func (w Workload) misplaced() []podplan.Finding {
 	if len(keys) == 0 {
 		return nil
 	}
-	return podplan.Found(podplan.MisplacedSetting, fmt.Sprintf("put it under %s.metadata.annotations", w.Path),
+	return found(fmt.Sprintf("put it under %s.metadata.annotations", w.Path),
 		"%s has no effect on the %s itself", strings.Join(keys, ", "), w.Kind)
 }
 
@@ -60,7 +46,7 @@ func (w Workload) selectorHasRole(c Cluster) []podplan.Finding {
 	if w.Selector == nil || w.Selector.MatchLabels[c.roleLabel()] == "" {
 		return nil
 	}
-	return podplan.Found(podplan.SelectorHasRole, "remove the label from spec.selector",
+	return found("remove the label from spec.selector",
 		"spec.selector uses %s, which changes when a Pod becomes active, so the %s would lose its Pods",
 		c.roleLabel(), w.Kind)
 }
@@ -90,8 +76,7 @@ func (w Workload) reachesStandbys(c Cluster) []podplan.Finding {
 }
 
 func (w Workload) standbysRefuse(service string, c Cluster) []podplan.Finding {
-	return podplan.Found(podplan.ReachesStandbys,
-		fmt.Sprintf("its selector needs %s: %s", c.roleLabel(), annotations.RoleActive),
+	return found(fmt.Sprintf("its selector needs %s: %s", c.roleLabel(), annotations.RoleActive),
 		"with %s, standbys are Ready but refuse the connections of %s", w.Setting(annotations.OnLoss), service)
 }
 
@@ -142,10 +127,28 @@ func (w Workload) mayReachApp(port corev1.ServicePort) bool {
 }
 
 // unstableLock finds a workload that a program may create anew for each revision or run.
-func (w Workload) unstableLock() []podplan.Finding {
+func (w Workload) unstableLock(Cluster) []podplan.Finding {
+	if w.Object == nil { // a running Pod has the webhook's result
+		status, _ := podview.ReadStatus(w.Pod.Annotations)
+		return podplan.UnstableLockName(status.UnstableName)
+	}
 	hasStableLock := w.Template.Annotations[annotations.Lock] != "" || w.request().CronJob != ""
 	if !podplan.Generated(w.Object) || hasStableLock {
 		return nil
 	}
 	return podplan.UnstableLockName(w.Kind + " " + w.Name)
+}
+
+func (w Workload) guessedApp(Cluster) []podplan.Finding { return w.Guess() }
+
+// SetsTimes reports whether the Pod template has a time that must fit the installation's other times.
+func (w Workload) SetsTimes() bool {
+	times := []timing.Setting{timing.TTL, timing.RenewInterval, timing.StopBudget, timing.NodeTimeout}
+	return slices.ContainsFunc(times, func(s timing.Setting) bool { return w.time(s) > 0 })
+}
+
+// time returns one of the Pod template's times, or 0 if that is missing or wrong.
+func (w Workload) time(s timing.Setting) time.Duration {
+	d, _ := time.ParseDuration(w.Template.Annotations[annotations.Prefix+string(s)])
+	return d
 }

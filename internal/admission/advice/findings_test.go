@@ -19,7 +19,7 @@ import (
 func expectFinding(t *testing.T, object runtime.Object, c advice.Cluster, parts ...string) {
 	t.Helper()
 	w, _ := advice.AsWorkload(object)
-	got := w.Findings(c)
+	got := w.Findings(c, advice.Adopt)
 	if len(got) != min(len(parts), 1) {
 		t.Fatalf("findings %q, want %q", got, parts)
 	}

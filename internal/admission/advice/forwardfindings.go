@@ -18,15 +18,6 @@ import (
 // drops it.
 const minForwardGrace = 10
 
-// forwarding finds settings with which clients notice a hand-over in spite of the forwarder.
-func (w Workload) forwarding(c Cluster) []podplan.Finding {
-	if !w.Forwards() {
-		return nil
-	}
-	return slices.Concat(w.bypasses(c), w.otherPorts(c), w.hiddenStandbys(c), w.unreadyClients(c), w.shortGrace(),
-		w.forwardedMetrics(c))
-}
-
 // Services returns those Services of the cluster that select the workload's active Pod.
 func (w Workload) Services(c Cluster) []*corev1.Service { return c.servicesOf(w.Pod) }
 
@@ -63,13 +54,13 @@ func bypass(r podplan.Route, s *corev1.Service) []podplan.Finding {
 	why := ""
 	switch r.Sharing {
 	case podplan.SharedIfAllowed:
-		return podplan.Found(podplan.BypassesForwarder, lowPortRemedy(r),
+		return found(lowPortRemedy(r),
 			"Service %s leads to port %d, at which some container runtimes let no standby's forwarder listen", s.Name, r.App)
 	case podplan.CalledByKubelet:
 		why = ", and standbys cannot answer there while an httpGet hook or a probe of the kubelet calls it"
 	case podplan.KeptByApp, podplan.Shared:
 	}
-	return podplan.Found(podplan.BypassesForwarder, remedy,
+	return found(remedy,
 		"Service %s bypasses the forwarder, because it leads to the app's port %d%s", s.Name, r.App, why)
 }
 
@@ -89,9 +80,8 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 		for _, p := range s.Spec.Ports {
 			accepted := forwarded(p) || p.TargetPort.StrVal == podview.PortName || w.isForMetrics(s, p)
 			if !accepted {
-				out = append(out, podplan.Found(podplan.PortNotForwarded,
-					fmt.Sprintf("add it to %s, or move it to a Service that selects %s: %s",
-						annotations.Forward, c.roleLabel(), annotations.RoleActive),
+				out = append(out, found(fmt.Sprintf("add it to %s, or move it to a Service that selects %s: %s",
+					annotations.Forward, c.roleLabel(), annotations.RoleActive),
 					"port %d of Service %s is not forwarded, so it reaches standbys if the Service selects all Pods",
 					p.Port, s.Name)...)
 			}
@@ -111,10 +101,9 @@ func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 				forClients = append(forClients, strconv.Itoa(int(port.Number)))
 			}
 		}
-		out = append(out, podplan.Found(podplan.ForwarderPorts,
-			fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %s, and the %s's own Pods at %d; "+
-				"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
-				strings.Join(forClients, " and "), w.Kind, r.Peer),
+		out = append(out, found(fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %s, and the %s's own Pods at %d; "+
+			"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
+			strings.Join(forClients, " and "), w.Kind, r.Peer),
 			"the name %q now means the forwarder's port %d", r.Name, r.Listen)...)
 		if hasService || r.Sharing == podplan.Shared {
 			continue
@@ -123,27 +112,34 @@ func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 		if r.Sharing == podplan.SharedIfAllowed {
 			remedy, may = lowPortRemedy(r), "may"
 		}
-		out = append(out, podplan.Found(podplan.BypassesForwarder, remedy,
+		out = append(out, found(remedy,
 			"podlease sees no Service of this %s yet, and one with targetPort %d %s bypass the forwarder",
 			w.Kind, r.App, may)...)
 	}
 	return out
 }
 
-// hiddenStandbys finds settings that keep clients from the standbys' forwarders. The rollout that
-// adds the forwarder still needs these settings.
-func (w Workload) hiddenStandbys(c Cluster) (out []podplan.Finding) {
+// forwarderGaps finds settings with which clients notice a hand-over in spite of the forwarder. The
+// rollout that adds the forwarder still needs those that hide the standbys.
+func (w Workload) forwarderGaps(c Cluster) (out []podplan.Finding) {
+	if !w.Forwards() {
+		return nil
+	}
 	const when, effect = "when all Pods have the forwarder, ", ", so connections still fail in a hand-over"
 	if readiness := w.Template.Annotations[annotations.Readiness]; w.Gated {
-		out = podplan.Found(podplan.ForwarderGap, when+"remove that annotation",
+		out = found(when+"remove that annotation",
 			"with %s: %q, a Service reaches only the active Pod"+effect, annotations.Readiness, readiness)
 	}
 	for _, s := range w.Services(c) {
 		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
 		if s.Spec.Selector[c.roleLabel()] != "" && !isHeadless(s) && slices.ContainsFunc(s.Spec.Ports, forwarded) {
-			out = append(out, podplan.Found(podplan.ForwarderGap, when+"remove "+c.roleLabel()+" from the selector",
+			out = append(out, found(when+"remove "+c.roleLabel()+" from the selector",
 				"Service %s selects only the active Pod"+effect, s.Name)...)
 		}
+	}
+	if grace := w.Template.Spec.TerminationGracePeriodSeconds; grace != nil && *grace < minForwardGrace {
+		out = append(out, found(fmt.Sprintf("set it to at least %d", minForwardGrace),
+			"with terminationGracePeriodSeconds: %d, a deleted Pod may end while it still gets connections", *grace)...)
 	}
 	return out
 }
@@ -151,27 +147,16 @@ func (w Workload) hiddenStandbys(c Cluster) (out []podplan.Finding) {
 // unreadyClients finds a Service that reaches an unready app on purpose. Such an app may become ready
 // only through a request, but the forwarder passes none before the app is ready.
 func (w Workload) unreadyClients(c Cluster) (out []podplan.Finding) {
-	health := w.Template.Annotations[annotations.AppHealth]
-	if !annotations.FollowsProbes(health) || w.App == nil || w.App.ReadinessProbe == nil {
+	if !w.followsProbes() || w.App.ReadinessProbe == nil {
 		return nil
 	}
 	for _, s := range w.Services(c) {
 		forwarded := func(r podplan.Route) bool { return leadsTo(w.Outline, s, r.Listen) }
 		if s.Spec.PublishNotReadyAddresses && slices.ContainsFunc(w.Routes, forwarded) {
-			out = append(out, podplan.Found(podplan.WaitsForProbe,
-				fmt.Sprintf("if the app needs a request to become ready, set %s: %q", annotations.AppHealth, annotations.Off),
+			out = append(out, found(fmt.Sprintf("if the app needs a request to become ready, set %s: %q", annotations.AppHealth, annotations.Off),
 				"Service %s has publishNotReadyAddresses, but its clients wait until the app passes its readiness probe",
 				s.Name)...)
 		}
 	}
 	return out
-}
-
-func (w Workload) shortGrace() []podplan.Finding {
-	grace := w.Template.Spec.TerminationGracePeriodSeconds
-	if grace == nil || *grace >= minForwardGrace {
-		return nil
-	}
-	return podplan.Found(podplan.ForwarderGap, fmt.Sprintf("set it to at least %d", minForwardGrace),
-		"with terminationGracePeriodSeconds: %d, a deleted Pod may end while it still gets connections", *grace)
 }

@@ -54,7 +54,7 @@ func TestAWSRefusesANamedHealthPortBesideANamedTarget(t *testing.T) {
 	expectFinding(t, forwarding(), checkedAt("http", "traffic-port"))
 	expectFinding(t, forwarding(), checkedAt("28442", "web"))
 	w, _ := advice.AsWorkload(forwarding())
-	if got := w.Findings(checkedAt("8080", "web")); len(got) != 2 || !strings.Contains(got[1].Remedy, "traffic-port") {
+	if got := w.Findings(checkedAt("8080", "web"), advice.Adopt); len(got) != 2 || !strings.Contains(got[1].Remedy, "traffic-port") {
 		t.Errorf("findings %q, want the warning together with the advice to name the targetPort", got)
 	}
 }
@@ -78,10 +78,10 @@ func TestLoadBalancersThatGetUnreadyStandbys(t *testing.T) {
 		w, _ := advice.AsWorkload(d)
 		warns := func() bool {
 			return w.NeedsServices() &&
-				slices.ContainsFunc(w.Findings(c), func(f podplan.Finding) bool { return f.Kind == podplan.ReadinessIgnored })
+				slices.ContainsFunc(w.Findings(c, advice.Adopt), func(f advice.Finding) bool { return f.Kind == podplan.ReadinessIgnored })
 		}
 		if warns() != tc.warns {
-			t.Errorf("%+v: findings %q", tc, w.Findings(c))
+			t.Errorf("%+v: findings %q", tc, w.Findings(c, advice.Adopt))
 		}
 		if c.Services[0].Spec.Selector[annotations.Role] = annotations.RoleActive; warns() {
 			t.Errorf("%+v: a warning although the Service selects the role", tc)

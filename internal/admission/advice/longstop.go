@@ -16,7 +16,7 @@ const defaultProgressDeadline = 600
 
 // longStop finds a Deployment that may report a failed rollout while all is well. Kubernetes sees no
 // progress until the old command has ended, and the new one has passed its trial.
-func (w Workload) longStop() []podplan.Finding {
+func (w Workload) longStop(Cluster) []podplan.Finding {
 	if !w.Exec || w.Deployment == nil || w.Recreates() ||
 		w.Pod.Annotations[annotations.OnDelete] == annotations.OnDeleteStepDown {
 		return nil
@@ -32,8 +32,7 @@ func (w Workload) longStop() []podplan.Finding {
 		return nil
 	}
 	enough := grace + int64((podplan.StartLimit(w.Pod)+timing.Trial)/time.Second)
-	return podplan.Found(podplan.LongStop,
-		fmt.Sprintf("set spec.progressDeadlineSeconds, and the timeout of Helm, to at least %d s", enough),
+	return found(fmt.Sprintf("set spec.progressDeadlineSeconds, and the timeout of Helm, to at least %d s", enough),
 		"a rollout waits up to %d s for the old command, and then tries the new one, "+
 			"so it may exceed its progress deadline of %d s", grace, deadline)
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -26,12 +27,18 @@ func linkerdServer(o podplan.Outline, port NeededPort) []podplan.Finding {
 
 // consulUpstream finds a proxy of Consul that passes requests to the app's number. It dials
 // localhost, where a standby's forwarder does not listen at that number.
-func consulUpstream(o podplan.Outline, r podplan.Route) []podplan.Finding {
+func (w Workload) consulUpstream(Cluster) (out []podplan.Finding) {
 	const injectKey, portKey = "consul.hashicorp.com/connect-inject", "consul.hashicorp.com/connect-service-port"
-	ports := strings.Split(o.Pod.Annotations[portKey], ",")
-	if o.Pod.Annotations[injectKey] != "true" || !slices.Contains(ports, strconv.Itoa(int(r.App))) {
-		return nil
+	ports := strings.Split(w.Pod.Annotations[portKey], ",")
+	for _, r := range w.Routes {
+		if w.Pod.Annotations[injectKey] == "true" && slices.Contains(ports, strconv.Itoa(int(r.App))) {
+			out = append(out, found(fmt.Sprintf("write %q in %s", r.Name, portKey), "Consul's proxy dials port %d at "+
+				"localhost, which bypasses the forwarder, so requests to a standby fail", r.App)...)
+		}
 	}
-	return podplan.Found(podplan.MeshRedirect, fmt.Sprintf("write %q in %s", r.Name, portKey),
-		"Consul's proxy dials port %d at localhost, which bypasses the forwarder, so requests to a standby fail", r.App)
+	return out
+}
+
+func (w Workload) meshes(c Cluster) []podplan.Finding {
+	return injection.MeshFindings(w.trial.Pod, c.Services...)
 }

@@ -35,8 +35,7 @@ func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
 		if r.Sharing.Tried() {
 			other, number = fmt.Sprintf("the Pod with %s: %s", c.roleLabel(), annotations.RoleActive), r.App
 		}
-		out = append(out, podplan.Found(podplan.MetricsForwarded,
-			`serve the metrics on a port of their own with the name "metrics", or scrape only `+other,
+		out = append(out, found(`serve the metrics on a port of their own with the name "metrics", or scrape only `+other,
 			"%s names the forwarded port %q, and a scrape of that name or of port %d shows the active Pod's figures "+
 				"for all Pods", key, r.Name, number)...)
 	}

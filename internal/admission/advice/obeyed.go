@@ -32,9 +32,9 @@ func probesRole(pod *corev1.Pod) bool {
 	})
 }
 
-// Unobeyed finds a workload without a mode whose role has no effect. It is not among the Findings,
-// because doctor also knows whether the app asks.
-func (w Workload) Unobeyed(c Cluster) []podplan.Finding {
+// unobeyed finds a workload without a mode whose role has no effect. doctor has its own check,
+// because it also knows whether the app asks.
+func (w Workload) unobeyed(c Cluster) []podplan.Finding {
 	if w.Mode != "" || FollowsRole(w.Outline, c) {
 		return nil
 	}

@@ -47,7 +47,7 @@ func TestLeaseThatNothingObeysGetsAWarningWithTheModes(t *testing.T) {
 		"no sidecar":              {object: deployment(1, nil, "inject", "false")},
 	} {
 		w, _ := advice.AsWorkload(c.object)
-		r := advice.Check(w, settings(), advice.Cluster{Services: c.services})
+		r := atApply(w, advice.Cluster{Services: c.services})
 		for _, part := range []string{"every Pod works", `"worker" (`, `"server" (`, `"ask" (`, `"cron" (`} {
 			if r.Refusal != nil || strings.Contains(strings.Join(r.Warnings, "\n"), part) != c.warned {
 				t.Errorf("%s: refusal %v, warnings %q, want %q: %v", name, r.Refusal, r.Warnings, part, c.warned)

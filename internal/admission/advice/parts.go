@@ -68,12 +68,12 @@ func (w Workload) StandsBy() bool {
 	return w.Exec && w.Mode != annotations.ModeCron && second
 }
 
-// PartFindings reports the parts of a workload that has standbys, even if only in a rollout.
-func (w Workload) PartFindings(claims []*corev1.PersistentVolumeClaim) (out []podplan.Finding) {
+// partsInStandby reports the parts of a workload that has standbys, even if only in a rollout.
+func (w Workload) partsInStandby(c Cluster) (out []podplan.Finding) {
 	if !w.StandsBy() {
 		return nil
 	}
-	for _, p := range w.Parts(claims) {
+	for _, p := range w.Parts(within(w.Namespace, c.Claims)) {
 		out = append(out, podplan.Found(podplan.PartInStandby, "if that does harm, use one replica without a rolling update",
 			"%s: %s", p.Name, p.Effect)...)
 	}

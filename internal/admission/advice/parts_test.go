@@ -10,7 +10,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 // The property test of podlease adopt has the parts that do not depend on one another.
@@ -60,8 +59,7 @@ func TestApplyWarnsAboutAPartOnlyIfAPodCanStandBy(t *testing.T) {
 	} {
 		d := deployment(tc.replicas, nil, "mode", tc.mode)
 		d.Spec.Strategy.Type, d.Spec.Template.Spec.InitContainers = tc.strategy, []corev1.Container{{Name: "migrate"}}
-		w, _ := advice.AsWorkload(d)
-		hints, refusal := strings.Join(podplan.Texts(w.PartFindings(nil)), "\n"), check(t, d).Refusal
+		hints, refusal := strings.Join(check(t, d).Hints, "\n"), check(t, d).Refusal
 		if strings.Contains(hints, "container/migrate: ") != tc.warns || refusal != nil {
 			t.Errorf("%+v: hints %q, refusal %v", tc, hints, refusal)
 		}

@@ -63,7 +63,7 @@ func TestClientsNeedThePortToWhichTheirServiceLeads(t *testing.T) {
 		"no forwarder": {deployment(1, nil), serviceTo("8080"), nil},
 	} {
 		w, _ := advice.AsWorkload(c.workload)
-		for kind, pod := range map[string]*corev1.Pod{"template": w.Pod, "Pod": advice.CheckOffline(w, c.cluster).Pod} {
+		for kind, pod := range map[string]*corev1.Pod{"template": w.Pod, "Pod": advice.CheckOffline(w, c.cluster, advice.Adopt).Pod} {
 			var got []int32
 			for _, port := range c.cluster.NeededPorts(podplan.OutlineOf(pod)) {
 				got = append(got, port.Number)
@@ -103,7 +103,7 @@ func TestPolicyThatOmitsAPortIsNamed(t *testing.T) {
 		"egress by name":    {"http", []string{fmt.Sprintf(out, "http")}, omits, "Cilium before 1.20"},
 	} {
 		w, _ := advice.AsWorkload(wrappedServer())
-		got := w.Findings(withPolicies(t, serviceTo(c.target), c.policies...))
+		got := w.Findings(withPolicies(t, serviceTo(c.target), c.policies...), advice.Adopt)
 		switch {
 		case c.kind == "" && len(got) == 0:
 		case len(got) != 1 || got[0].Kind != c.kind || !strings.Contains(got[0].String(), c.text):
@@ -176,7 +176,7 @@ func TestMissingPoliciesAdmitExactlyTodaysClients(t *testing.T) {
 	d := wrappedServer()
 	d.Spec.Template.Labels = map[string]string{"app": "orders", "tier": "a"}
 	w, _ := advice.AsWorkload(d)
-	injected := advice.CheckOffline(w, advice.Cluster{}).Pod
+	injected := advice.CheckOffline(w, advice.Cluster{}, advice.Adopt).Pod
 	var others []*corev1.Pod
 	for _, set := range []labels.Set{{"app": "web"}, {"app": "web", "tier": "a"}, {"app": "orders"}, {}} {
 		others = append(others, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: set}, Spec: w.Pod.Spec})

@@ -81,16 +81,16 @@ func (r rule) hasClientsOf(other rule) bool {
 	return true
 }
 
-// policyFindings checks each port that clients need. Only doctor checks the peer ports, because it
+// closedPorts checks each port that clients need. Only doctor checks the peer ports, because it
 // knows all Pods of a lock.
-func (c Cluster) policyFindings(o podplan.Outline) (out []podplan.Finding) {
-	for _, port := range c.NeededPorts(o) {
+func (w Workload) closedPorts(c Cluster) (out []podplan.Finding) {
+	for _, port := range c.NeededPorts(w.Outline) {
 		if !port.Peer {
-			out = slices.Concat(out, c.closedPort(o, port), linkerdServer(o, port))
+			out = slices.Concat(out, c.closedPort(w.Outline, port), linkerdServer(w.Outline, port))
 		}
 	}
-	for _, r := range o.Routes {
-		out = slices.Concat(out, c.egressByName(r), consulUpstream(o, r))
+	for _, r := range w.Routes {
+		out = append(out, c.egressByName(r)...)
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -10,16 +11,16 @@ import (
 // withoutProbe warns if the sidecars cannot check whether the app works. It ignores Jobs, because
 // they end by themselves, and on-loss: exec, because it runs the command only while the Pod is
 // active.
-func (w Workload) withoutProbe() []podplan.Finding {
-	set := w.Template.Annotations
-	endless := w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
-	followsProbe := set[annotations.AppHealth] == "" || set[annotations.AppHealth] == annotations.Auto
-	hasProbe := w.App != nil && w.App.ReadinessProbe != nil
-	if !endless || !followsProbe || w.Exec || hasProbe {
+func (w Workload) withoutProbe(Cluster) []podplan.Finding {
+	if w.Batch() || w.Exec || !w.followsProbes() || w.App.ReadinessProbe != nil {
 		return nil
 	}
-	return podplan.Found(podplan.OtherWarning,
-		fmt.Sprintf("add a readinessProbe to the container, "+
-			"or the annotation %s: http://127.0.0.1:PORT/PATH to the Pod template", annotations.AppHealth),
+	return found(fmt.Sprintf("add a readinessProbe to the container, "+
+		"or the annotation %s: http://127.0.0.1:PORT/PATH to the Pod template", annotations.AppHealth),
 		"container %q has no readiness probe, so a Pod whose app hangs stays active", w.AppName())
+}
+
+// followsProbes reports whether the probes of the app's container decide its health.
+func (w Workload) followsProbes() bool {
+	return w.App != nil && cmp.Or(w.Template.Annotations[annotations.AppHealth], annotations.Auto) == annotations.Auto
 }

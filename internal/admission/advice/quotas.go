@@ -91,9 +91,9 @@ func (item limitItem) violations(r corev1.ResourceRequirements) (found []violati
 	return found
 }
 
-// sizeFindings compares a Pod without and with podlease's containers.
-func (w Workload) sizeFindings(c Cluster, plain, injected *corev1.Pod) []podplan.Finding {
-	injected = c.withDefaults(injected)
+// sizes compares a Pod without and with podlease's containers.
+func (w Workload) sizes(c Cluster) []podplan.Finding {
+	plain, injected := c.withDefaults(w.Pod), c.withDefaults(w.trial.Pod)
 	return slices.Concat(c.containerLimits(injected), c.podLimits(plain, injected), w.quotas(c, plain, injected))
 }
 

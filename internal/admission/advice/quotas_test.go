@@ -9,6 +9,7 @@ import (
 
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // The specs in test/apiserver/admission compare the findings about LimitRanges with a real API server.
@@ -49,9 +50,10 @@ func TestSizesThatTheNamespaceRefusesAreNamed(t *testing.T) {
 		quota := parse[corev1.ResourceQuota](t, c.quota)
 		w, _ := advice.AsWorkload(d)
 		cluster := advice.Cluster{
-			Defaults: c.defaults, LimitRanges: []*corev1.LimitRange{&limits}, Quotas: []*corev1.ResourceQuota{&quota},
+			Installed:   &podsettings.Installation{Quorums: []string{"default"}, Defaults: c.defaults},
+			LimitRanges: []*corev1.LimitRange{&limits}, Quotas: []*corev1.ResourceQuota{&quota},
 		}
-		found := slices.DeleteFunc(advice.CheckOffline(w, cluster).Findings, func(f podplan.Finding) bool {
+		found := slices.DeleteFunc(advice.CheckOffline(w, cluster, advice.Adopt).Findings, func(f advice.Finding) bool {
 			return f.Kind != podplan.SizeRefused && f.Kind != podplan.QuotaTooSmall
 		})
 		if got := strings.Join(podplan.Texts(found), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {

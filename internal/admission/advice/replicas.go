@@ -83,20 +83,24 @@ func (u Write) whyNoStandby() string {
 // Grows reports whether a count is above that of the stored workload. Only then a decision needs Pods.
 func (u Write) Grows(replicas int32) bool { return replicas > max(u.Stored.Replicas, 1) }
 
-// Findings checks what only the change of a workload shows.
-func (u Write) Findings() (out []podplan.Finding) {
-	stored, written := u.Stored, u.Written
-	oldTemplate := stored.Replicas > 0 && written.guardsMoreThan(stored.WantsSidecar(), stored.Exec)
-	if written.WantsSidecar() && u.Grows(written.Replicas) && (oldTemplate || u.hasOldPod()) {
-		out = podplan.Found(podplan.OldPodsScaled,
-			"add the mode first, and more replicas in a second apply, when the rollout has finished",
-			"replicas grows to %d while old Pods obey no lease, so Kubernetes may add an old Pod, and the app runs twice",
-			written.Replicas)
+// oldPodsScaled finds a count that grows before all Pods obey the lease.
+func (w Workload) oldPodsScaled(c Cluster) []podplan.Finding {
+	u := c.Write
+	oldTemplate := u.Stored.Replicas > 0 && w.guardsMoreThan(u.Stored.WantsSidecar(), u.Stored.Exec)
+	if !u.Grows(w.Replicas) || !oldTemplate && !u.hasOldPod() {
+		return nil
 	}
-	if written.Standbys() > 0 && stored.Standbys() == 0 { // the webhook sees no autoscaler, so it warns once
-		out = append(out, written.scaledBy("an autoscaler or an operator")...)
+	return found("add the mode first, and more replicas in a second apply, when the rollout has finished",
+		"replicas grows to %d while old Pods obey no lease, so Kubernetes may add an old Pod, and the app runs twice",
+		w.Replicas)
+}
+
+// firstStandby warns once about autoscalers, because the webhook sees none.
+func (w Workload) firstStandby(c Cluster) []podplan.Finding {
+	if c.Write.Written.Standbys() == 0 || c.Write.Stored.Standbys() > 0 {
+		return nil
 	}
-	return out
+	return w.scaledBy("an autoscaler or an operator")
 }
 
 // hasOldPod reports whether a Pod runs its app without the guard that the new template has. No

@@ -90,14 +90,24 @@ func (l *life) write(template string, replicas, want int32, warnings ...string) 
 	if l.replicas != want {
 		l.Errorf("%q with %d replicas got %d, want %d", template, replicas, l.replicas, want)
 	}
-	l.expect(append(findings, write.Findings()...), warnings...)
+	ofWrite := slices.DeleteFunc(write.Written.Findings(advice.Cluster{Write: write}, advice.Apply),
+		func(f advice.Finding) bool { return f.Audience != advice.Apply })
+	for _, f := range slices.Backward(findings) {
+		ofWrite = slices.Insert(ofWrite, 0, advice.Finding{Finding: f})
+	}
+	l.expect(ofWrite, warnings...)
 }
 
-func (l *life) expect(findings []podplan.Finding, warnings ...string) {
+func (l *life) expect(findings []advice.Finding, warnings ...string) {
 	l.Helper()
 	if got := podplan.Texts(findings); !slices.EqualFunc(got, warnings, strings.Contains) {
 		l.Errorf("%q: warnings %q, want %q", l.template, got, warnings)
 	}
+}
+
+func (l *life) missingStandby() []advice.Finding {
+	return slices.DeleteFunc(advice.CheckOffline(l.workload(), recent, advice.Doctor).Findings,
+		func(f advice.Finding) bool { return f.Kind != podplan.StandbyMissing })
 }
 
 // runs stores a workload without the webhooks, as kubectl scale does, and finishes its rollout.
@@ -157,7 +167,7 @@ var standbyStories = map[string]func(*life){
 			l.write(oneStandby, 1, 1, unfinished)
 		}
 		l.status(1, 1, 1)
-		l.expect(l.workload().MissingStandby(), "kubectl patch "+strings.ToLower(l.kind)+"/orders --namespace shop")
+		l.expect(l.missingStandby(), "kubectl patch "+strings.ToLower(l.kind)+"/orders --namespace shop")
 		l.write(oneStandby, 1, 2)
 	},
 	"a template that the installation does not inject has no standby": func(l *life) {
@@ -252,8 +262,8 @@ var standbyStories = map[string]func(*life){
 	"an operator keeps its count": func(l *life) {
 		l.owners = ownedBy("example.com/v1", "Shop", "main")
 		l.write(oneStandby+" lock shop/orders", 1, 1)
-		l.expect(l.workload().Findings(recent), "its owner, the Shop main, scales")
-		l.expect(l.workload().MissingStandby())
+		l.expect(l.workload().Findings(recent, advice.Adopt), "its owner, the Shop main, scales")
+		l.expect(l.missingStandby())
 	},
 	"an autoscaler is named, even one with a fixed count": func(l *life) {
 		l.runs(oneStandby, 2)
@@ -261,17 +271,17 @@ var standbyStories = map[string]func(*life){
 			ObjectMeta: named, Spec: autoscalingv2.HorizontalPodAutoscalerSpec{
 				ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{Kind: l.kind, Name: "orders"}, MaxReplicas: 1,
 			},
-		}}}), "that the autoscaler orders scales")
+		}}}, advice.Adopt), "that the autoscaler orders scales")
 	},
 	"doctor finds a missing standby": func(l *life) {
 		l.runs(oneStandby, 2)
-		l.expect(l.workload().MissingStandby())
+		l.expect(l.missingStandby())
 		l.status(1, 1, 1)
-		l.expect(l.workload().MissingStandby(), "only one of 2 Pods")
+		l.expect(l.missingStandby(), "only one of 2 Pods")
 		l.runs(oneStandby, 1)
-		l.expect(l.workload().MissingStandby(), "replicas is 1")
+		l.expect(l.missingStandby(), "replicas is 1")
 		l.runs(oneStandby, 0)
-		l.expect(l.workload().MissingStandby())
+		l.expect(l.missingStandby())
 	},
 	"the mode and a second replica in one apply get a warning": func(l *life) {
 		for _, before := range []string{plain, "mode ask"} {

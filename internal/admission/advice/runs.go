@@ -14,25 +14,24 @@ import (
 
 // helpersOfRun finds the ordinary containers beside the command of a scheduled run. Such a container
 // often waits for a sign of the command, which a Pod that skips the run never gives.
-func helpersOfRun(o podplan.Outline) []podplan.Finding {
+func (w Workload) helpersOfRun(Cluster) []podplan.Finding {
 	var helpers []string
-	for _, c := range o.Pod.Spec.Containers {
-		if c.Name != o.AppName() && !podview.IsAdded(c) {
+	for _, c := range w.Pod.Spec.Containers {
+		if c.Name != w.AppName() && !podview.IsAdded(c) {
 			helpers = append(helpers, c.Name)
 		}
 	}
-	if o.Pod.Annotations[annotations.RunID] == "" || len(helpers) == 0 {
+	if w.Pod.Annotations[annotations.RunID] == "" || len(helpers) == 0 {
 		return nil
 	}
-	return podplan.Found(podplan.RunNeverEnds,
-		"make each helper a native sidecar: move it to initContainers, with restartPolicy: Always",
+	return found("make each helper a native sidecar: move it to initContainers, with restartPolicy: Always",
 		"a Pod skips the command of a run that has succeeded, so its Job never ends if container %s waits for that command",
 		strings.Join(helpers, " or "))
 }
 
 // runHints finds the Job of a scheduled run that judges a deleted Pod only by its exit code. The
 // review cannot know that code.
-func (w Workload) runHints() []podplan.Finding {
+func (w Workload) runHints(Cluster) []podplan.Finding {
 	var setting string
 	switch spec := w.JobSpec; {
 	case spec == nil, w.Pod.Annotations[annotations.RunID] == "":
@@ -44,7 +43,7 @@ func (w Workload) runHints() []podplan.Finding {
 	default:
 		return nil
 	}
-	return podplan.Found(podplan.RunLost, "remove that setting, or let an interrupted command exit with another code",
+	return found("remove that setting, or let an interrupted command exit with another code",
 		"with %s, an evicted run is lost if its command exits with code 0", setting)
 }
 

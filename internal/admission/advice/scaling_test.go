@@ -8,7 +8,6 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 func TestTheGracePeriodMustFitIntoTheProgressDeadline(t *testing.T) {
@@ -30,8 +29,8 @@ func TestTheGracePeriodMustFitIntoTheProgressDeadline(t *testing.T) {
 		d.Spec.Template.Spec.TerminationGracePeriodSeconds = &c.grace
 		d.Spec.ProgressDeadlineSeconds, d.Spec.Strategy.Type = c.deadline, c.strategy
 		w, _ := advice.AsWorkload(d)
-		found := w.Findings(advice.Cluster{})
-		if slices.ContainsFunc(found, func(f podplan.Finding) bool { return f.Kind == podplan.LongStop }) != c.warned {
+		found := w.Findings(advice.Cluster{}, advice.Adopt)
+		if slices.ContainsFunc(found, func(f advice.Finding) bool { return f.Kind == "stop-exceeds-deadline" }) != c.warned {
 			t.Errorf("%s: %v, want a warning = %v", name, found, c.warned)
 		}
 	}
@@ -58,7 +57,7 @@ func TestAnAutoscalerMustNotCountTheSidecar(t *testing.T) {
 				ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{Kind: "Deployment", Name: c.target},
 				MaxReplicas:    c.most, Metrics: []autoscalingv2.MetricSpec{c.metric},
 			}}
-		got := w.Findings(advice.Cluster{Autoscalers: []*autoscalingv2.HorizontalPodAutoscaler{autoscaler}})
+		got := w.Findings(advice.Cluster{Autoscalers: []*autoscalingv2.HorizontalPodAutoscaler{autoscaler}}, advice.Adopt)
 		if len(got) != c.findings {
 			t.Errorf("%s: %v, want %d findings", name, got, c.findings)
 		}

@@ -13,7 +13,7 @@ import (
 
 // Standbys returns the value of podlease.io/standbys, or 0 if it has no effect on this workload.
 func (w Workload) Standbys() int32 {
-	if !w.stopsStandbys() || w.unusedStandbys() != nil {
+	if !w.stopsStandbys() || w.unusedStandbys(Cluster{}) != nil {
 		return 0
 	}
 	return podsettings.Standbys(w.Template.Annotations)
@@ -30,7 +30,7 @@ func (w Workload) InjectedOnlyIf(selector labels.Selector) Workload {
 }
 
 // unusedStandbys finds a workload whose count podlease leaves alone, although it asks for standbys.
-func (w Workload) unusedStandbys() []podplan.Finding {
+func (w Workload) unusedStandbys(Cluster) []podplan.Finding {
 	if podsettings.Standbys(w.Template.Annotations) == 0 {
 		return nil
 	}
@@ -48,8 +48,8 @@ func (w Workload) scaledBy(other string) []podplan.Finding {
 		"%s is not for a %s that %s scales", annotations.Standbys, w.Kind, other)
 }
 
-// MissingStandby finds a stored workload that asks for a standby, and has none.
-func (w Workload) MissingStandby() []podplan.Finding {
+// missingStandby finds a stored workload that asks for a standby, and has none.
+func (w Workload) missingStandby(Cluster) []podplan.Finding {
 	switch {
 	case w.Standbys() == 0 || w.Replicas == 0:
 	case w.Replicas == 1:

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
@@ -48,6 +49,7 @@ type Workload struct {
 	pods    int32                    // status.replicas
 	jobs    []corev1.ObjectReference // the active ones of a CronJob
 	leftOut bool                     // see [Workload.InjectedOnlyIf]
+	trial   injection.Result         // see [Check]
 }
 
 // AsWorkload reads a workload. It returns false for other kinds.

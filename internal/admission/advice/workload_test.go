@@ -1,6 +1,7 @@
 package advice_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -26,14 +27,13 @@ func template(pairs ...string) corev1.PodTemplateSpec {
 	return corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Annotations: p.Annotations}, Spec: p.Spec}
 }
 
-func check(t *testing.T, object any) advice.Result {
+func check(t *testing.T, object any) applied {
 	t.Helper()
 	w, ok := advice.AsWorkload(object)
 	if !ok {
 		t.Fatalf("%T is not known", object)
 	}
-	return advice.Check(w, settings(),
-		advice.Cluster{Services: []*corev1.Service{selecting(annotations.Role, annotations.RoleActive)}})
+	return atApply(w, advice.Cluster{Services: []*corev1.Service{selecting(annotations.Role, annotations.RoleActive)}})
 }
 
 func deployment(replicas int32, unavailable any, pairs ...string) *appsv1.Deployment {
@@ -207,7 +207,7 @@ func TestCheckAtApplyNamesTheSettingOfAnotherMesh(t *testing.T) {
 		d.Namespace, d.Name = "shop", "orders"
 		d.Spec.Template = corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}
 		w, _ := advice.AsWorkload(d)
-		hints := advice.Check(w, settings(), advice.Cluster{}).Hints
+		hints := atApply(w, advice.Cluster{}).Hints
 		if slices.ContainsFunc(hints, func(h string) bool { return strings.HasSuffix(h, "add 8484 to "+key) }) != want {
 			t.Errorf("excluded ports %s: hints %q, want the setting named = %v", excluded, hints, want)
 		}
@@ -230,4 +230,24 @@ func pod(pairs ...string) *corev1.Pod {
 		p.Annotations[annotations.Prefix+pairs[i]] = pairs[i+1]
 	}
 	return p
+}
+
+// applied has the findings of the check at apply, by how the webhook shows them.
+type applied struct {
+	Refusal         error
+	Warnings, Hints []string
+}
+
+func atApply(w advice.Workload, c advice.Cluster) (a applied) {
+	for _, f := range advice.Check(w, settings(), c, advice.Apply|advice.FirstApply).Findings {
+		switch {
+		case f.Severity == advice.Refusal:
+			a.Refusal = errors.New(f.String())
+		case f.Audience&advice.Apply != 0:
+			a.Warnings = append(a.Warnings, f.String())
+		default:
+			a.Hints = append(a.Hints, f.String())
+		}
+	}
+	return a
 }

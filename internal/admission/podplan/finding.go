@@ -2,8 +2,7 @@ package podplan
 
 import "fmt"
 
-// Finding is a setting that podlease accepts, but that may not do what the user wants. The webhook
-// warns about it at apply, and adopt and doctor report it.
+// Finding is a setting that may not do what the user wants.
 type Finding struct {
 	Kind FindingKind
 	// Remedy is empty if Problem includes it.
@@ -13,45 +12,26 @@ type Finding struct {
 // FindingKind names the check that made a finding.
 type FindingKind string
 
-// The kinds of findings.
+// The kinds that code names. The catalogue of package advice has all kinds.
 const (
-	MisplacedSetting FindingKind = "misplaced-setting"
-	SelectorHasRole  FindingKind = "selector-has-role"
 	GuessedApp       FindingKind = "guessed-app"
 	UnstableLock     FindingKind = "unstable-lock"
-	ReachesStandbys  FindingKind = "service-reaches-standbys"
 	WaitTimesOut     FindingKind = "wait-times-out"
 	TrialGap         FindingKind = "trial-gap"
-	LongStop         FindingKind = "stop-exceeds-deadline"
-	SidecarCounts    FindingKind = "autoscaler-counts-sidecar"
 	MeshRedirect     FindingKind = "mesh-redirect"
 	UpdateStalls     FindingKind = "update-stalls"
 	LeaseNotObeyed   FindingKind = "lease-not-obeyed"
 	PartInStandby    FindingKind = "part-in-standby"
-	CapabilitiesLost FindingKind = "capabilities-lost"
-	RunLost          FindingKind = "run-lost"
 	ReadinessIgnored FindingKind = "load-balancer-ignores-readiness"
-	RunNeverEnds     FindingKind = "run-never-ends"
-	CanaryTakesAll   FindingKind = "canary-takes-all"
 	SizeRefused      FindingKind = "limit-range-refuses-pods"
 	QuotaTooSmall    FindingKind = "quota-too-small"
-	OtherWarning     FindingKind = "workload-warning"
-
-	StandbyMissing  FindingKind = "standby-missing"
-	StandbysRemoved FindingKind = "standbys-removed"
-	StandbysUnused  FindingKind = "standbys-unused"
-	OldPodsScaled   FindingKind = "old-pods-scaled"
-
-	BypassesForwarder FindingKind = "service-bypasses-forwarder"
-	ForwarderGap      FindingKind = "forwarder-gap"
-	PortNotForwarded  FindingKind = "port-not-forwarded"
-	MeshClearText     FindingKind = "mesh-clear-text"
-	HealthCheckLost   FindingKind = "load-balancer-health-check"
-	WaitsForProbe     FindingKind = "forwarder-waits-for-probe"
-	ForwarderPorts    FindingKind = "forwarder-ports"
-	MetricsForwarded  FindingKind = "metrics-forwarded"
-	ClientPortClosed  FindingKind = "client-port-closed"
-	PolicyOmitsPort   FindingKind = "policy-omits-port"
+	StandbyMissing   FindingKind = "standby-missing"
+	StandbysRemoved  FindingKind = "standbys-removed"
+	StandbysUnused   FindingKind = "standbys-unused"
+	MeshClearText    FindingKind = "mesh-clear-text"
+	HealthCheckLost  FindingKind = "load-balancer-health-check"
+	ClientPortClosed FindingKind = "client-port-closed"
+	PolicyOmitsPort  FindingKind = "policy-omits-port"
 )
 
 func (f Finding) String() string {
@@ -67,7 +47,7 @@ func Found(kind FindingKind, remedy, format string, args ...any) []Finding {
 }
 
 // Texts returns findings as warnings.
-func Texts(findings []Finding) []string {
+func Texts[F fmt.Stringer](findings []F) []string {
 	var out []string
 	for _, f := range findings {
 		out = append(out, f.String())

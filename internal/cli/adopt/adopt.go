@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -245,30 +244,35 @@ func (p *planner) afterSteps() (advice.Workload, advice.Cluster) {
 // runWebhookChecks runs the webhook's checks on the result of the steps.
 func (p *planner) runWebhookChecks() {
 	w, cluster := p.afterSteps()
-	result := advice.CheckOffline(w, cluster)
+	result, refused := advice.CheckOffline(w, cluster, advice.Adopt), false
+	for _, f := range result.Findings {
+		refused = refused || f.Severity == advice.Refusal
+		switch {
+		case p.omits(f):
+		case f.Severity == advice.Refusal:
+			p.block("the webhook would refuse the workload: %v", f)
+		default:
+			p.warn("%v", f)
+		}
+	}
 	switch {
-	case result.Refusal != nil && p.lacksCommand(): // chooseCommand has said what to do
-	case result.Refusal != nil:
-		p.block("the webhook would refuse the workload: %v", result.Refusal)
+	case refused:
 	case result.Pod == nil:
 		p.block("%s: %q keeps podlease out: remove it from the Pod template", annotations.Inject, annotations.False)
 	case p.stopsStandbys() && !w.Exec:
 		p.block("%s overrides the mode, so the app would run in every Pod: remove it from the Pod template",
 			w.Setting(annotations.OnLoss))
-	default:
-		p.Warnings = append(p.Warnings, podplan.Texts(injection.MeshFindings(result.Pod, cluster.Services...))...)
 	}
-	p.Warnings = append(p.Warnings, podplan.Texts(slices.DeleteFunc(result.Findings, p.omits))...)
 	if result.Pod != nil {
 		p.warnAboutForwarderCPU(result.Pod)
 	}
 }
 
 // omits reports whether the plan leaves a finding out. It does so if the plan already lists the
-// finding as a part, or if the finding is about a Service and the chart has none.
-func (p *planner) omits(f podplan.Finding) bool {
+// finding as a part or as a missing command, or if it is about a Service and the chart has none.
+func (p *planner) omits(f advice.Finding) bool {
 	weighsParts := !p.usesPodlease() || len(p.acceptedParts()) > 0
-	return f.Kind == podplan.PartInStandby && weighsParts ||
+	return f.Kind == podplan.PartInStandby && weighsParts || f.Severity == advice.Refusal && p.lacksCommand() ||
 		f.Kind == podplan.TrialGap && p.Helm != nil && len(p.services) == 0
 }
 

@@ -192,7 +192,7 @@ func (p *planner) adviseOnChart() {
 		advise(p.setValues("spec", Tree{"strategy": strategy},
 			text+". With Recreate, each rollout ends all Pods, instead of handing over."))
 	}
-	if len(p.services) > 0 && len(p.trialGap()) > 0 {
+	if len(p.services) > 0 && p.hasTrialGap() {
 		advise(p.setValues("spec", minReady(),
 			"Set minReadySeconds. Without that, a Service has no endpoint for that time in each rollout."))
 	}

@@ -129,8 +129,8 @@ func (w *world) follow(t *testing.T, plan adopt.Plan) (problems []string) {
 	if now.Mode == "" || w.oldPods || !w.sidecars {
 		problems = append(problems, "the steps end before all Pods have a mode")
 	}
-	for _, f := range now.Findings(advice.Cluster{Services: now.services}) {
-		if f.Kind == podplan.BypassesForwarder || f.Kind == podplan.ReachesStandbys || f.Kind == podplan.TrialGap {
+	for _, f := range now.Findings(advice.Cluster{Services: now.services}, advice.Adopt) {
+		if f.Kind == "service-bypasses-forwarder" || f.Kind == "service-reaches-standbys" || f.Kind == podplan.TrialGap {
 			problems = append(problems, f.Problem)
 		}
 	}
@@ -188,8 +188,10 @@ func (w *world) check(first, now state) (problems []string) {
 			}
 		}
 	}
-	if refusal := advice.CheckOffline(now.Workload, advice.Cluster{}).Refusal; refusal != nil {
-		problems = append(problems, refusal.Error())
+	for _, f := range advice.CheckOffline(now.Workload, advice.Cluster{}, advice.Adopt).Findings {
+		if f.Severity == advice.Refusal {
+			problems = append(problems, f.String())
+		}
 	}
 	return problems
 }

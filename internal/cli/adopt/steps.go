@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -152,15 +153,16 @@ func (p *planner) replacePods() {
 // closeTrialGap adds the step that sets minReadySeconds. It is the last step, because that setting
 // would keep old Pods without podlease for longer.
 func (p *planner) closeTrialGap() {
-	if len(p.trialGap()) > 0 {
+	if p.hasTrialGap() {
 		p.step("Set minReadySeconds. Then the Service keeps its endpoint while podlease tries a new release.",
 			p.merge(p.workload(), nest("spec", minReady())))
 	}
 }
 
-func (p *planner) trialGap() []podplan.Finding {
+func (p *planner) hasTrialGap() bool {
 	w, cluster := p.afterSteps()
-	return slices.DeleteFunc(w.Findings(cluster), func(f podplan.Finding) bool { return f.Kind != podplan.TrialGap })
+	isGap := func(f advice.Finding) bool { return f.Kind == podplan.TrialGap }
+	return slices.ContainsFunc(w.Findings(cluster, advice.Adopt), isGap)
 }
 
 func minReady() Tree { return Tree{"minReadySeconds": int(timing.Trial.Seconds())} }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"net/http"
 
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -44,4 +47,23 @@ func (c *Cluster) CustomObjects(
 ) ([]byte, error) {
 	return c.clients[Pods.GroupVersion()].Get().AbsPath("/apis", kind.Group, kind.Version).
 		Namespace(namespace).Resource(kind.Resource).SetHeader("Accept", "application/json").DoRaw(ctx)
+}
+
+// Surroundings lists the kinds that package advice reads, except Services. For a kind that it cannot
+// list, it calls skip with the name of doctor's check.
+func (c *Cluster) Surroundings(
+	ctx context.Context, namespace string, skip func(check string, err error),
+) (objects []metav1.Object) {
+	add := func(check string, group schema.GroupVersion, resource string) {
+		found, err := c.Objects(ctx, group.WithResource(resource), namespace)
+		if objects = append(objects, found...); err != nil {
+			skip(check, err)
+		}
+	}
+	add("autoscalers", autoscalingv2.SchemeGroupVersion, "horizontalpodautoscalers")
+	add("client ports", networkingv1.SchemeGroupVersion, "networkpolicies")
+	add("limit ranges", corev1.SchemeGroupVersion, "limitranges")
+	add("quotas", corev1.SchemeGroupVersion, "resourcequotas")
+	add("claims", corev1.SchemeGroupVersion, "persistentvolumeclaims")
+	return objects
 }

@@ -3,18 +3,24 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // installedConfig has the parts of the controller's configuration that doctor reads.
 type installedConfig struct {
-	Sidecar struct {
-		Defaults map[string]string `json:"defaults"`
+	CrossNamespaceLocks bool `json:"crossNamespaceLocks"`
+	Sidecar             struct {
+		Quarantine string            `json:"quarantine"`
+		Defaults   map[string]string `json:"defaults"`
 	} `json:"sidecar"`
 	Quorums map[string]struct {
 		Nodes     []string `json:"nodes"`
@@ -47,16 +53,35 @@ func (c *installedConfig) parse(text string) error {
 	return nil
 }
 
-// sizes returns the installation's CPU and memory for podlease's containers, by annotation.
-func (c *installedConfig) sizes() map[string]string {
-	sizes := map[string]string{}
+// settings returns nil if doctor has not read the configuration. It ignores the values of a newer chart.
+func (c *installedConfig) settings() *podsettings.Installation {
+	if len(c.Quorums) == 0 {
+		return nil
+	}
+	s := &podsettings.Installation{
+		Defaults: map[string]string{}, Quorums: slices.Sorted(maps.Keys(c.Quorums)),
+		CrossNamespaceLocks: c.CrossNamespaceLocks,
+	}
 	for _, k := range podsettings.Keys() {
-		switch k.Name {
-		case annotations.CPU, annotations.Memory, annotations.ForwardCPU, annotations.ForwardMemory:
-			if value := c.Sidecar.Defaults[k.Chart]; value != "" {
-				sizes[k.Name] = value
-			}
+		if value := c.Sidecar.Defaults[k.Chart]; value != "" && k.Check(value) == nil {
+			s.Defaults[k.Name] = value
 		}
 	}
-	return sizes
+	if quarantine, err := time.ParseDuration(c.Sidecar.Quarantine); err == nil {
+		s.Quarantine = &quarantine
+	}
+	return s
+}
+
+// defaults checks that the installation's defaults fit together. The controller accepts those that
+// do not, because all Pods may have their own times.
+func (e *examination) defaults(context.Context) (success string, err error) {
+	if s := e.installed.settings(); s != nil {
+		ordinary := podsettings.Metadata{Annotations: map[string]string{annotations.Quorum: s.Quorums[0]}}
+		if _, _, errs := podsettings.Parse(ordinary, *s); len(errs) > 0 {
+			e.report(defaultsRefusePods, redischeck.Warning, "correct the values below sidecar in podlease's chart",
+				"the webhook refuses each Pod that has no times of its own: %v", errs.ToAggregate())
+		}
+	}
+	return "", nil
 }

@@ -6,8 +6,7 @@ type problem string
 
 const (
 	certificateExpires      problem = "certificate-expires"
-	clientPortClosed        problem = "client-port-closed"
-	containersDoNotFit      problem = "containers-do-not-fit"
+	defaultsRefusePods      problem = "defaults-refuse-pods"
 	duplicateActiveLabel    problem = "duplicate-active-label"
 	leaseNotObeyed          problem = "lease-not-obeyed"
 	lockStillPaused         problem = "lock-still-paused"
@@ -22,20 +21,17 @@ const (
 	redisQuorumLost         problem = "redis-quorum-lost"
 	rightsMissing           problem = "rights-missing"
 	rolloutHangs            problem = "rollout-hangs"
-	runNeverEnds            problem = "run-never-ends"
 	secretMissing           problem = "secret-missing"
 	serviceHasNoEndpoint    problem = "service-has-no-endpoint"
 	serviceSelectsNoPod     problem = "service-selects-no-pod"
 	sidecarDoesNotAnswer    problem = "sidecar-does-not-answer"
 	sidecarDoesNotRun       problem = "sidecar-does-not-run"
 	sidecarMissing          problem = "sidecar-missing"
-	standbyMissing          problem = "standby-missing"
 	standbysShareMachine    problem = "standbys-share-machine"
 	versionsDiffer          problem = "versions-differ"
 	webhookCallFailed       problem = "webhook-call-failed"
 	webhookMissing          problem = "webhook-missing"
 	webhookWithoutEndpoints problem = "webhook-without-endpoints"
-	workloadWarning         problem = "workload-warning"
 	wrongRoleLabel          problem = "wrong-role-label"
 )
 

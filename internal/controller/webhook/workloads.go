@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/go-logr/logr"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/admission/injection"
-	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 // Workloads checks Deployments and other workloads. It refuses a workload if the API server would
@@ -48,25 +48,27 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	if err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: %w", err))
 	}
-	now := w.review(ctx, write.Written)
 	write.Pods = w.pods(ctx, write)
-	now.Warnings = slices.Concat(now.Warnings, podplan.Texts(write.Findings()), w.conflict(ctx, now.Pod))
-	var before advice.Result
-	if req.Operation == admissionv1.Update && (now.Refusal != nil || len(now.Hints) > 0) {
-		before = w.review(ctx, write.Stored)
+	now := w.review(ctx, write)
+	stored := sync.OnceValue(func() []advice.Finding {
+		return w.review(ctx, advice.Write{Written: write.Stored}).Findings
+	})
+	isNew := func(f advice.Finding) bool {
+		return req.Operation != admissionv1.Update || !slices.Contains(stored(), f)
 	}
-	if !slices.Equal(before.Hints, now.Hints) { // a user cannot silence a hint, so it appears only once
-		now.Warnings = append(now.Warnings, now.Hints...)
+	response := admission.Allowed("")
+	var warnings []string
+	for _, f := range now.Findings {
+		switch {
+		case f.Severity == advice.Refusal && isNew(f):
+			w.Log.Info("workload refused", "kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name,
+				"reason", f.String())
+			response = admission.Denied(f.String())
+		case f.Audience&advice.Apply != 0 || isNew(f):
+			warnings = append(warnings, f.String())
+		}
 	}
-	switch {
-	case now.Refusal == nil:
-		return admission.Allowed("").WithWarnings(now.Warnings...)
-	case sameRefusal(before, now):
-		return admission.Allowed("").WithWarnings(append(now.Warnings, now.Refusal.Error())...)
-	}
-	w.Log.Info("workload refused", "kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name, "reason",
-		now.Refusal.Error())
-	return admission.Denied(now.Refusal.Error()).WithWarnings(now.Warnings...)
+	return response.WithWarnings(append(warnings, w.conflict(ctx, now.Pod)...)...)
 }
 
 // conflict returns a warning if the workload's new Pods would conflict with stored ones. It is no
@@ -85,17 +87,14 @@ func (w *Workloads) conflict(ctx context.Context, trial *corev1.Pod) []string {
 	return []string{"podlease refuses new Pods for now: " + refusal}
 }
 
-func sameRefusal(a, b advice.Result) bool {
-	return a.Refusal != nil && b.Refusal != nil && a.Refusal.Error() == b.Refusal.Error()
-}
-
-func (w *Workloads) review(ctx context.Context, workload advice.Workload) advice.Result {
+func (w *Workloads) review(ctx context.Context, write advice.Write) advice.Result {
+	workload := write.Written
 	settings, err := withAccess(ctx, w.Quorums, w.Settings, workload.Namespace, workload.Template.Annotations)
 	if err != nil { // accept the workload, because the webhook for Pods checks the quorum again
 		w.Log.Error(err, "quorum of a workload not checked", "namespace", workload.Namespace, "name", workload.Name)
 	}
-	beside := advice.Cluster{Services: w.services(ctx, workload), Claims: w.claims(ctx, workload)}
-	return advice.Check(workload, settings, beside)
+	beside := advice.Cluster{Write: write, Services: w.services(ctx, workload), Claims: w.claims(ctx, workload)}
+	return advice.Check(workload, settings, beside, advice.Apply|advice.FirstApply)
 }
 
 // readWrite reads the workload of a request, and for an update also the stored one.

@@ -65,8 +65,8 @@ var _ = DescribeTable("The review names a LimitRange exactly if the API server r
 
 		d := &appsv1.Deployment{ObjectMeta: in(ns, "web"), Spec: appsv1.DeploymentSpec{Template: template}}
 		w, _ := advice.AsWorkload(d)
-		findings := advice.CheckOffline(w, advice.Cluster{LimitRanges: []*corev1.LimitRange{limits}}).Findings
-		named := slices.ContainsFunc(findings, func(f podplan.Finding) bool { return f.Kind == podplan.SizeRefused })
+		findings := advice.CheckOffline(w, advice.Cluster{LimitRanges: []*corev1.LimitRange{limits}}, advice.Adopt).Findings
+		named := slices.ContainsFunc(findings, func(f advice.Finding) bool { return f.Kind == podplan.SizeRefused })
 		Expect(named).To(Equal(isRefused), "%q", findings)
 
 		try := func(annotations map[string]string) error {

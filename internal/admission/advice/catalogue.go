@@ -1,0 +1,106 @@
+package advice
+
+import "github.com/podlease/podlease/internal/admission/podplan"
+
+// Severity says how bad a finding is.
+type Severity int
+
+// The severities. Only a refusal stops an apply, or the plan of adopt.
+const (
+	Note      Severity = iota // a workload that works may have it, so doctor's exit code stays 0
+	Suspicion                 // a mistake while the workload lacks a Pod, and otherwise a note
+	Mistake                   // doctor warns
+	Refusal                   // the webhook refuses the workload or its Pods
+)
+
+// Audience is a set of the callers that show a finding.
+type Audience int
+
+// The audiences.
+const (
+	Apply Audience = 1 << iota // each kubectl apply
+	// FirstApply is the apply that brings the finding. A user cannot silence such a hint, because the
+	// webhook cannot see or judge whether it applies.
+	FirstApply
+	Adopt
+	Doctor
+	// DoctorsPods is doctor for a running Pod. That has what other webhooks have added, and its owner
+	// may be of an unknown kind. The check may read only the workload's outline and trial.
+	DoctorsPods
+
+	all  = Apply | Adopt | Doctor
+	hint = FirstApply | Adopt | Doctor
+)
+
+// stage is how far a workload gets. Each stage includes the earlier ones.
+type stage int
+
+const (
+	exists   stage = iota
+	asks           // the Pod template asks for the sidecar
+	injected       // the trial injection has made a Pod
+)
+
+// Rating is what the catalogue says about a finding.
+type Rating struct {
+	Severity Severity
+	Audience Audience
+	// Section is an anchor in docs/runbook.md.
+	Section string
+}
+
+type row struct {
+	// kind is the name in doctor's JSON, so it never changes.
+	kind podplan.FindingKind
+	Rating
+	// check runs for each workload that has reached the stage. It is nil if other code finds the kind.
+	stage stage
+	check func(Workload, Cluster) []podplan.Finding
+}
+
+const general = "workload-warning"
+
+// catalogue has all findings, in the order in which users read them. A finding has the row of its
+// check, unless it names another kind.
+var catalogue = []row{
+	{"workload-refused", Rating{Refusal, all, "webhook-refuses-a-pod"}, exists, Workload.refused},
+	{"misplaced-setting", Rating{Mistake, all, general}, exists, Workload.misplaced},
+	{"selector-has-role", Rating{Mistake, all, general}, asks, Workload.selectorHasRole},
+	{podplan.GuessedApp, Rating{Mistake, all, general}, asks, Workload.guessedApp},
+	{podplan.UnstableLock, Rating{Mistake, all | DoctorsPods, general}, asks, Workload.unstableLock},
+	{"service-reaches-standbys", Rating{Mistake, all, general}, asks, Workload.reachesStandbys},
+	{podplan.WaitTimesOut, Rating{Note, all, general}, asks, Workload.gatedUpdate},
+	{podplan.UpdateStalls, Rating{Mistake, all, general}, asks, nil},
+	{podplan.TrialGap, Rating{Note, all, general}, asks, Workload.trialGap},
+	{"stop-exceeds-deadline", Rating{Note, all, general}, asks, Workload.longStop},
+	{"service-bypasses-forwarder", Rating{Mistake, all, general}, asks, Workload.bypasses},
+	{"port-not-forwarded", Rating{Note, all, general}, asks, Workload.otherPorts},
+	{"forwarder-gap", Rating{Mistake, all, general}, asks, Workload.forwarderGaps},
+	{"forwarder-waits-for-probe", Rating{Mistake, all, general}, asks, Workload.unreadyClients},
+	{"metrics-forwarded", Rating{Note, all, general}, asks, Workload.forwardedMetrics},
+	{podplan.HealthCheckLost, Rating{Mistake, all, general}, asks, Workload.loadBalancers},
+	{podplan.ReadinessIgnored, Rating{Note, all, general}, asks, nil},
+	{"capabilities-lost", Rating{Note, all, general}, asks, Workload.lostCapabilities},
+	{podplan.StandbysUnused, Rating{Mistake, all, general}, asks, Workload.unusedStandbys},
+	{"canary-takes-all", Rating{Note, all, general}, asks, Workload.canary},
+	{"autoscaler-counts-sidecar", Rating{Note, all, general}, asks, Workload.autoscaled},
+	{podplan.ClientPortClosed, Rating{Mistake, all | DoctorsPods, "client-port-closed"}, asks, Workload.closedPorts},
+	{podplan.PolicyOmitsPort, Rating{Note, all | DoctorsPods, "client-port-closed"}, asks, nil},
+	{podplan.MeshRedirect, Rating{Note, all | DoctorsPods, general}, asks, Workload.consulUpstream},
+	{"run-never-ends", Rating{Note, all | DoctorsPods, "run-never-ends"}, asks, Workload.helpersOfRun},
+	{general, Rating{Mistake, all, general}, exists, Workload.unknownKeys},
+	{general, Rating{Note, all, general}, exists, Workload.podWarnings},
+	{podplan.LeaseNotObeyed, Rating{Note, Apply | Adopt, "lease-not-obeyed"}, injected, Workload.unobeyed},
+	{general, Rating{Note, all, general}, injected, Workload.withoutProbe},
+	{podplan.SizeRefused, Rating{Suspicion, all, "containers-do-not-fit"}, injected, Workload.sizes},
+	{podplan.QuotaTooSmall, Rating{Suspicion, all, "containers-do-not-fit"}, injected, nil},
+	{"unseen-service", Rating{Note, FirstApply, general}, injected, Workload.serviceHints},
+	{podplan.MeshRedirect, Rating{Note, hint | DoctorsPods, general}, injected, Workload.meshes},
+	{podplan.MeshClearText, Rating{Mistake, hint | DoctorsPods, general}, injected, nil},
+	{"run-lost", Rating{Note, hint, general}, injected, Workload.runHints},
+	{podplan.PartInStandby, Rating{Note, hint, general}, injected, Workload.partsInStandby},
+	{podplan.StandbyMissing, Rating{Mistake, Doctor, "standby-missing"}, injected, Workload.missingStandby},
+	{podplan.StandbysRemoved, Rating{Note, Apply, general}, exists, nil},
+	{"old-pods-scaled", Rating{Mistake, Apply, general}, asks, Workload.oldPodsScaled},
+	{podplan.StandbysUnused, Rating{Note, Apply, general}, asks, Workload.firstStandby},
+}
