@@ -18,3 +18,7 @@ tests:
   set: {quorums.default.deploy.replicas: 4}
   asserts:
   - matchRegexRaw: {pattern: "WARNING: an even number of nodes"}
+- it: warn about default times that no Pod can use
+  set: {sidecar.ttl: 60s}
+  asserts:
+  - matchRegexRaw: {pattern: "WARNING: the webhook refuses each Pod.*\\n.*sidecar.quarantine"}
