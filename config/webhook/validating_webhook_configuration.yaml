@@ -10,6 +10,7 @@ metadata:
     admissions.enforcer/disabled: "true"
 webhooks:
 # Checks a workload when you apply it. The other webhook checks its Pods again, so this one may be down.
+# It also gets the update that removes podlease, and warns if two apps could then run.
 - name: check.podlease.io
   admissionReviewVersions: [v1]
   sideEffects: None
@@ -36,6 +37,7 @@ webhooks:
   matchConditions:
   - name: has-a-key
     expression: >-
-      [object.metadata, has(object.spec.jobTemplate) ? object.spec.jobTemplate.spec.template.?metadata.orValue({}) : object.spec.template.?metadata.orValue({})].exists(m,
+      [object, oldObject].exists(o, o != null &&
+      [o.metadata, has(o.spec.jobTemplate) ? o.spec.jobTemplate.spec.template.?metadata.orValue({}) : o.spec.template.?metadata.orValue({})].exists(m,
       m.?annotations.orValue({}).exists(k, k.startsWith('podlease.io/')) ||
-      m.?labels.orValue({}).exists(k, k.startsWith('podlease.io/')))
+      m.?labels.orValue({}).exists(k, k.startsWith('podlease.io/'))))

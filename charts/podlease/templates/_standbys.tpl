@@ -1,6 +1,6 @@
 {{/*
 The matchConditions of the webhook for podlease.io/standbys. They let only those writes call it whose count it
-may change: review.Write.Decide has the same rule. In the last one, standbys[0] is what the written workload
+may change: advice.Write.Decide has the same rule. In the last one, standbys[0] is what the written workload
 asks for, and standbys[1] what the stored one does.
 */}}
 {{- define "podlease.changesStandbys" -}}
@@ -19,7 +19,7 @@ asks for, and standbys[1] what the stored one does.
 {{- end -}}
 
 {{/*
-The standbys that the workload o asks for, as review.Workload.Standbys counts them. A Pod that
+The standbys that the workload o asks for, as advice.Workload.Standbys counts them. A Pod that
 webhook.objectSelector leaves out gets no sidecar, so it is no standby.
 */}}
 {{- define "podlease.standbysOf" -}}

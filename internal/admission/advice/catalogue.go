@@ -64,6 +64,9 @@ const general = "workload-warning"
 // check, unless it names another kind.
 var catalogue = []row{
 	{"workload-refused", Rating{Refusal, all, "webhook-refuses-a-pod"}, exists, Workload.refused},
+	{"pods-not-created", Rating{Mistake, Doctor, "webhook-refuses-a-pod"}, injected, Workload.podsNotCreated},
+	{"long-ttl", Rating{Suspicion, Adopt | Doctor, "webhook-refuses-a-pod"}, injected, Workload.longTTL},
+	{"podlease-removed", Rating{Mistake, Apply, "two-active-pods"}, exists, Workload.removed},
 	{"misplaced-setting", Rating{Mistake, all, general}, exists, Workload.misplaced},
 	{"selector-has-role", Rating{Mistake, all, general}, asks, Workload.selectorHasRole},
 	{podplan.GuessedApp, Rating{Mistake, all, general}, asks, Workload.guessedApp},
@@ -78,6 +81,7 @@ var catalogue = []row{
 	{"forwarder-gap", Rating{Mistake, all, general}, asks, Workload.forwarderGaps},
 	{"forwarder-waits-for-probe", Rating{Mistake, all, general}, asks, Workload.unreadyClients},
 	{"metrics-forwarded", Rating{Note, all, general}, asks, Workload.forwardedMetrics},
+	{"monitor-counts-twice", Rating{Note, Adopt | Doctor, "metrics-count-twice"}, asks, Workload.monitors},
 	{podplan.HealthCheckLost, Rating{Mistake, all, general}, asks, Workload.loadBalancers},
 	{podplan.ReadinessIgnored, Rating{Note, all, general}, asks, nil},
 	{"capabilities-lost", Rating{Note, all, general}, asks, Workload.lostCapabilities},
@@ -92,6 +96,7 @@ var catalogue = []row{
 	{general, Rating{Note, all, general}, exists, Workload.podWarnings},
 	{podplan.LeaseNotObeyed, Rating{Note, Apply | Adopt, "lease-not-obeyed"}, injected, Workload.unobeyed},
 	{general, Rating{Note, all, general}, injected, Workload.withoutProbe},
+	{"no-liveness-probe", Rating{Note, Adopt | Doctor, general}, injected, Workload.withoutLiveness},
 	{podplan.SizeRefused, Rating{Suspicion, all, "containers-do-not-fit"}, injected, Workload.sizes},
 	{podplan.QuotaTooSmall, Rating{Suspicion, all, "containers-do-not-fit"}, injected, nil},
 	{"unseen-service", Rating{Note, FirstApply, general}, injected, Workload.serviceHints},

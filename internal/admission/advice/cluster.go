@@ -31,6 +31,7 @@ type Cluster struct {
 	LimitRanges []*corev1.LimitRange
 	Quotas      []*corev1.ResourceQuota
 	Autoscalers []*autoscalingv2.HorizontalPodAutoscaler
+	Monitors    []*Monitor
 }
 
 // ClusterOf sorts objects by their kind, and omits those that no check reads.
@@ -43,6 +44,8 @@ func ClusterOf(objects []metav1.Object) (c Cluster) {
 			c.Claims = append(c.Claims, o)
 		case *networkingv1.NetworkPolicy:
 			c.Policies = append(c.Policies, o)
+		case *Monitor:
+			c.Monitors = append(c.Monitors, o)
 		case *corev1.LimitRange:
 			c.LimitRanges = append(c.LimitRanges, o)
 		case *corev1.ResourceQuota:

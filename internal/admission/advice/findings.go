@@ -152,3 +152,20 @@ func (w Workload) time(s timing.Setting) time.Duration {
 	d, _ := time.ParseDuration(w.Template.Annotations[annotations.Prefix+string(s)])
 	return d
 }
+
+// longTTL finds a TTL that only some installations allow.
+func (w Workload) longTTL(c Cluster) []podplan.Finding {
+	if c.Installed != nil || w.time(timing.TTL) <= timing.LongTTL {
+		return nil
+	}
+	return found(fmt.Sprintf("use a shorter one, unless podlease's chart has a sidecar.quarantine of at least %v",
+		w.time(timing.TTL)), "by default, the webhook refuses a %s above %v", annotations.TTL, timing.LongTTL)
+}
+
+// podsNotCreated finds a refusal that the trial cannot see, such as one for a setting of the installation.
+func (w Workload) podsNotCreated(Cluster) []podplan.Finding {
+	if w.Failure == "" {
+		return nil
+	}
+	return found("fix what the message says", "Kubernetes cannot create its Pods: %s", w.Failure)
+}

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -132,12 +133,22 @@ func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.F
 	return out
 }
 
-// nameFrom names a policy for a reader in a namespace.
-func nameFrom(namespace string, p *networkingv1.NetworkPolicy) string {
-	if cmp.Or(p.Namespace, namespace) == namespace {
-		return p.Name
+// nameFrom names an object for a reader in a namespace.
+func nameFrom(namespace string, o metav1.Object) string {
+	if cmp.Or(o.GetNamespace(), namespace) == namespace {
+		return o.GetName()
 	}
-	return p.Namespace + "/" + p.Name
+	return o.GetNamespace() + "/" + o.GetName()
+}
+
+// EgressPolicies names the policies that limit the egress of an injected Pod, in either role.
+func (w Workload) EgressPolicies(c Cluster) (names []string) {
+	for _, role := range roles {
+		for _, p := range c.isolating(c.endpoint(w.Pod, role), egress) {
+			names = appendNew(names, p.Name)
+		}
+	}
+	return names
 }
 
 // egressByName finds the egress rules that have a forwarded port's name, whatever their destination

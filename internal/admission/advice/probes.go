@@ -24,3 +24,15 @@ func (w Workload) withoutProbe(Cluster) []podplan.Finding {
 func (w Workload) followsProbes() bool {
 	return w.App != nil && cmp.Or(w.Template.Annotations[annotations.AppHealth], annotations.Auto) == annotations.Auto
 }
+
+// withoutLiveness finds an app whose readiness probe must also stand for a liveness probe.
+func (w Workload) withoutLiveness(Cluster) []podplan.Finding {
+	chosen := cmp.Or(w.Template.Annotations[annotations.AppHealth], annotations.Auto) != annotations.Auto
+	if chosen || !w.StandsBy() || w.App.ReadinessProbe == nil || w.App.LivenessProbe != nil {
+		return nil
+	}
+	return found(fmt.Sprintf("add a livenessProbe that fails only if the app hangs, or set %s: %q",
+		annotations.AppHealth, annotations.Off),
+		"container %q has no liveness probe, so podlease stops the app as soon as it is unready beside a standby, "+
+			"even if it is only busy or its database is away", w.App.Name)
+}

@@ -133,3 +133,26 @@ func (w Workload) rolledOut() bool {
 	}
 	return false
 }
+
+// removed finds an update that takes podlease out while two apps could then run, as kubectl rollout
+// undo can. It is no refusal, because people undo in emergencies. With the mode ask, all apps run anyway.
+func (w Workload) removed(c Cluster) []podplan.Finding {
+	stored := c.Write.Stored
+	if !stored.WantsSidecar() || !stored.guardsMoreThan(w.WantsSidecar(), w.Exec) ||
+		stored.Mode == annotations.ModeAsk || w.Mode == annotations.ModeAsk || w.Replicas == 0 {
+		return nil
+	}
+	const removes = "this update removes podlease, so "
+	target, oldPods := w.Target()+" --namespace "+w.Namespace, max(stored.Replicas, stored.pods)
+	switch {
+	case w.DaemonSet != nil:
+		return found("to bring podlease back, run kubectl rollout undo "+target, removes+"the app works on each machine")
+	case w.Replicas > 1:
+		return found("if only one may work, run kubectl scale "+target+" --replicas=1",
+			removes+"all %d Pods work at once", w.Replicas)
+	case oldPods > 0 && !w.KeepsPodsApart(), oldPods > 1 && w.Parallel():
+		return found("to end that, run kubectl scale "+target+" --replicas=0, and scale to 1 when all Pods have ended",
+			removes+"the new Pod works beside the active one until that has ended")
+	}
+	return nil
+}

@@ -74,7 +74,7 @@ func (l *life) workload() advice.Workload {
 	return w
 }
 
-// write passes both webhooks. It expects the stored count, and one warning for each text.
+// write passes both webhooks. It expects the stored count, and one warning about it for each text.
 func (l *life) write(template string, replicas, want int32, warnings ...string) {
 	l.Helper()
 	write := advice.Write{Pods: l.pods}
@@ -91,7 +91,7 @@ func (l *life) write(template string, replicas, want int32, warnings ...string) 
 		l.Errorf("%q with %d replicas got %d, want %d", template, replicas, l.replicas, want)
 	}
 	ofWrite := slices.DeleteFunc(write.Written.Findings(advice.Cluster{Write: write}, advice.Apply),
-		func(f advice.Finding) bool { return f.Audience != advice.Apply })
+		func(f advice.Finding) bool { return f.Audience != advice.Apply || f.Kind == "podlease-removed" })
 	for _, f := range slices.Backward(findings) {
 		ofWrite = slices.Insert(ofWrite, 0, advice.Finding{Finding: f})
 	}

@@ -1,0 +1,71 @@
+package admission_test
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+var _ = Describe("An update that removes podlease", func() {
+	It("warns in kubectl rollout undo, with a command that leaves one app", func(ctx SpecContext) {
+		s := newSingleton(ctx, "Deployment")
+		for n, keys := range []string{"", withMode} {
+			Expect(s.write(1, keys)).To(BeEquivalentTo(1))
+			d, _ := s.stored()
+			revision := s.object(0, keys)
+			revision.SetKind("ReplicaSet")
+			revision.SetName(fmt.Sprint("orders-", n))
+			revision.SetLabels(map[string]string{"app": "orders"})
+			revision.SetAnnotations(map[string]string{"deployment.kubernetes.io/revision": strconv.Itoa(n + 1)})
+			revision.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(d, d.GroupVersionKind())})
+			Expect(objects.Create(ctx, revision)).To(Succeed())
+		}
+		s.scale(2)
+
+		printed := s.run("kubectl", "rollout", "undo", "deployment/orders")
+		Expect(printed).To(And(ContainSubstring("all 2 Pods work at once"), ContainSubstring("rolled back")))
+		s.run("kubectl", strings.Fields(regexp.MustCompile(`run kubectl (.*)`).FindStringSubmatch(printed)[1])...)
+		Expect(s.replicas()).To(BeEquivalentTo(1))
+	}, SpecTimeout(timeout))
+
+	const recreate, parallel = "strategy.type=Recreate", "podManagementPolicy=Parallel"
+	DescribeTable("is accepted, and warns only if two apps could run",
+		func(ctx SpecContext, kind, setting string, replicas int, before, after, command string) {
+			s := newSingleton(ctx, kind)
+			for _, keys := range []string{before, after} {
+				o := s.object(replicas, keys)
+				if path, value, set := strings.Cut(setting, "="); set {
+					Expect(unstructured.SetNestedField(o.Object, value, strings.Split("spec."+path, ".")...)).To(Succeed())
+				}
+				if kind == "DaemonSet" {
+					unstructured.RemoveNestedField(o.Object, "spec", "replicas")
+				}
+				Expect(s.apply(o)).Error().NotTo(HaveOccurred())
+			}
+			warns := MatchRegexp("removes podlease.*" + command)
+			if command == "" {
+				warns = Not(warns)
+			}
+			Expect(s.warnings.String()).To(warns)
+		},
+		Entry("two replicas", "Deployment", recreate, 2, withMode, "", "--replicas=1"),
+		Entry("only the sidecar stays", "StatefulSet", "", 2, withMode, "inject true", "--replicas=1"),
+		Entry("inject: false", "Deployment", "", 2, withMode, withMode+" inject false", "--replicas=1"),
+		Entry("a rolling update", "Deployment", "", 1, withMode, "", "--replicas=0"),
+		Entry("a Parallel standby", "StatefulSet", parallel, 1, withStandby, "", "--replicas=0"),
+		Entry("a DaemonSet", "DaemonSet", "", 0, withMode, "", "rollout undo daemonset/orders"),
+		Entry("one Parallel Pod", "StatefulSet", parallel, 1, withMode, "", ""),
+		Entry("an ordered standby", "StatefulSet", "", 1, withStandby, "", ""),
+		Entry("a standby with Recreate", "Deployment", recreate, 1, withStandby, "", ""),
+		Entry("0 replicas", "Deployment", "", 0, withMode, "", ""),
+		Entry("the mode ask", "Deployment", "", 3, "mode ask", "", ""),
+		Entry("podlease stays", "Deployment", "", 2, withMode, withMode+" ttl 20s", ""),
+	)
+})
