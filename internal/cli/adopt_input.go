@@ -91,7 +91,7 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 	f.Beside = append(f.Beside, k.Surroundings(ctx, namespace, skip)...)
 	apps := appsv1.SchemeGroupVersion.WithResource
 	for _, kind := range []schema.GroupVersionResource{
-		apps("deployments"), apps("statefulsets"), apps("daemonsets"),
+		apps("deployments"), apps("statefulsets"), apps("daemonsets"), batchv1.SchemeGroupVersion.WithResource("cronjobs"),
 	} {
 		objects, err := k.Objects(ctx, kind, namespace)
 		f.Beside = append(f.Beside, objects...)

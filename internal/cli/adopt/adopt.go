@@ -155,6 +155,7 @@ func Decide(facts Facts, wish Wish) Plan {
 func (p *planner) planForAdopted() {
 	p.checkTwins()
 	p.checkCommand()
+	p.checkPlacement()
 	switch {
 	case len(p.Annotations) == 0:
 	case p.Helm != nil:
@@ -171,6 +172,7 @@ func (p *planner) planForAdopted() {
 // newPlanner returns a planner that has made all choices that do not depend on the image.
 func newPlanner(facts Facts, wish Wish) *planner {
 	p := &planner{Facts: facts, wish: wish, cluster: advice.ClusterOf(facts.Beside)}
+	p.cluster.Monitors = all[*advice.Monitor](slices.Concat(facts.Beside, facts.Elsewhere))
 	p.today, _ = advice.AsWorkload(facts.Workload)
 	p.Plan = Plan{
 		Kind: p.today.Kind, Namespace: p.today.Namespace, Name: p.today.Name, Annotations: map[string]string{},
@@ -312,7 +314,9 @@ func (p *planner) warn(format string, args ...any) {
 }
 
 func (p *planner) block(format string, args ...any) {
-	p.Blockers = append(p.Blockers, fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Blockers, text) {
+		p.Blockers = append(p.Blockers, text)
+	}
 }
 
 // all returns the objects of one type.

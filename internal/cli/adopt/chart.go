@@ -29,7 +29,7 @@ func (p *planner) planChart() {
 		p.step("Upgrade. The workload has 0 replicas: scale it up when its old Pods have ended.", p.upgrade())
 	case apart && !p.today.KeepsPodsApart():
 		p.warnAboutRollout(apart)
-		p.Steps = append(p.Steps, p.endPods("End the old Pods, which obey no lease."))
+		p.Steps = append(p.Steps, p.endPods("End the old Pods, which obey no lease.", p.upgrade()))
 		p.step(text, slices.Concat([]string{p.upgrade()}, p.scaleUp(), p.awaitNewPods())...)
 	default:
 		p.warnAboutRollout(apart)
@@ -63,9 +63,13 @@ func (p *planner) needsUnreadyLimit() bool {
 // endPods returns a step that ends all Pods, and causes no conflict in the next helm upgrade. It
 // uses kubectl scale, which leaves the field replicas without a manager. After a patch, even under
 // Helm's name, Helm 4 would refuse to set that field. A DaemonSet has no replicas, so the step
-// deletes it, and Helm creates it again.
-func (p *planner) endPods(text string) Step {
+// deletes it, and Helm creates it again. A dry run comes first, so that a wrong upgrade fails while
+// the app still runs.
+func (p *planner) endPods(text, upgrade string) Step {
 	var commands []string
+	if managerOf(p.Workload) == "" { // otherwise, a commit stands for the upgrade
+		commands = append(commands, upgrade+" --dry-run=server >/dev/null") // it would print the chart's Secrets
+	}
 	if p.today.DeletesClaims() {
 		text += " First upgrade with whenScaled: Retain in your values, or 0 replicas would delete the volumes."
 		commands = append(commands, p.kubectl("wait", string(p.workload()),
@@ -117,7 +121,8 @@ func (p *planner) standbyStep(text string) Step {
 	p.assume(p.workload(), nest("spec", Tree{"replicas": 2}))
 	all := maps.Clone(p.Annotations)
 	all[annotations.Standbys] = "1"
-	return Step{Text: text, Values: Tree{AnnotationsValue: all}, Commands: []string{p.upgrade(), p.awaitUpdated(2)}}
+	commands := []string{p.renderCheck(), p.upgrade(), p.awaitUpdated(2)}
+	return Step{Text: text, Values: Tree{AnnotationsValue: all}, Commands: commands}
 }
 
 // standbyNeeds returns the changes without which a standby would not start, or would refuse clients.
@@ -178,7 +183,7 @@ func (p *planner) adviseOnChart() {
 		advise(byHand("%s Without that, scrapes of a standby fail.", describeRole(services)))
 	}
 	if !p.addsAffinity && p.lacksSpread() {
-		advise(p.setValues("spec.template.spec", p.spread(),
+		advise(p.setValues("spec.template.spec", p.antiAffinity(),
 			"Spread the Pods. Without that, a standby may share the active Pod's machine, and die with it."))
 	}
 	if p.today.Recreates() && !p.keepsRecreate() {
@@ -208,7 +213,7 @@ func (p *planner) wayBackForChart() []Step {
 	case p.today.CronJob != nil, !p.stopsStandbys():
 		return []Step{{Text: "Upgrade without " + ValuesFile + ".", Commands: []string{upgrade}}}
 	}
-	return []Step{p.endPods("End all Pods, also before a helm rollback to a revision without podlease."), {
+	return []Step{p.endPods("End all Pods, also before a helm rollback to a revision without podlease.", upgrade), {
 		Text: "Upgrade without " + ValuesFile + ".", Commands: append([]string{upgrade}, p.scaleUp()...),
 	}}
 }

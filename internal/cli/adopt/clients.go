@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/admission/advice"
@@ -197,7 +198,14 @@ func (p *planner) forwarded() []link {
 }
 
 // otherWorkloads returns the other workloads whose Pods serve behind a Service.
-func (p *planner) otherWorkloads(s *corev1.Service) (others []advice.Workload) {
+func (p *planner) otherWorkloads(s *corev1.Service) []advice.Workload {
+	return slices.DeleteFunc(p.others(), func(other advice.Workload) bool {
+		return other.Batch() || len(other.Services(advice.Cluster{Services: []*corev1.Service{s}})) == 0
+	})
+}
+
+// others returns the other workloads of the namespace.
+func (p *planner) others() (others []advice.Workload) {
 	for _, o := range p.Beside {
 		other, ok := advice.AsWorkload(o)
 		if f, isForeign := o.(*manifest.Foreign); isForeign {
@@ -206,9 +214,9 @@ func (p *planner) otherWorkloads(s *corev1.Service) (others []advice.Workload) {
 			})
 			other.Kind = f.Kind
 		}
-		isThis := other.Kind == p.Kind && other.Name == p.Name
-		if ok && !other.Batch() && !isThis &&
-			len(other.Services(advice.Cluster{Services: []*corev1.Service{s}})) > 0 {
+		owner := metav1.GetControllerOf(o)
+		isPart := owner != nil && owner.Kind == p.Kind && owner.Name == p.Name // a ReplicaSet, from kubectl get all
+		if ok && !isPart && other.Target() != p.today.Target() {
 			others = append(others, other)
 		}
 	}

@@ -26,9 +26,14 @@ func managedByHelm(o metav1.Object) bool {
 		set["helm.sh/chart"]+o.GetAnnotations()[releaseName] != ""
 }
 
-// releaseOf is empty if the object does not say to which release it belongs.
+// releaseOf is empty if the object does not say to which release it belongs. Helm writes the
+// annotation itself, but a chart may put anything into the labels.
 func releaseOf(o metav1.Object) string {
-	return cmp.Or(o.GetAnnotations()[releaseName], o.GetLabels()["app.kubernetes.io/instance"], o.GetLabels()["release"])
+	instance, release := o.GetLabels()["app.kubernetes.io/instance"], o.GetLabels()["release"]
+	if instance != "" && release != "" && instance != release {
+		return o.GetAnnotations()[releaseName]
+	}
+	return cmp.Or(o.GetAnnotations()[releaseName], instance, release)
 }
 
 // helm returns a command for the release, with the user's own values. Helm 3 and Helm 4 take the

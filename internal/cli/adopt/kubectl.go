@@ -1,16 +1,22 @@
 package adopt
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/podlease/podlease/internal/admission/advice"
 )
 
 // Tree is a JSON object in a patch.
@@ -104,8 +110,49 @@ func (p *planner) awaitUpdated(replicas int32) string {
 // awaitPods waits for the workload's Pods that also meet the requirements. Unless it waits for
 // their deletion, kubectl fails if there are none. Evicted Pods stay, so it ignores them.
 func (p *planner) awaitPods(until string, requirements ...string) string {
-	return p.kubectl("wait", "pod", "-l", strings.Join(append([]string{p.selector()}, requirements...), ","),
+	all := slices.Concat([]string{p.selector()}, p.withoutOtherPods(), requirements)
+	return p.kubectl("wait", "pod", "-l", strings.Join(all, ","),
 		"--field-selector=status.phase!=Failed,status.phase!=Succeeded", until, p.timeout())
+}
+
+// withoutOtherPods returns requirements that exclude the Pods of each other workload that the selector
+// matches. A wait for their deletion would keep the app down.
+func (p *planner) withoutOtherPods() (requirements []string) {
+	for _, other := range p.others() {
+		if other.SelectedBy(p.today.Selector) {
+			requirements = append(requirements, p.without(other))
+		}
+	}
+	slices.Sort(requirements)
+	return slices.Compact(requirements)
+}
+
+// without returns a requirement that the own Pods meet, and those of another workload do not. A
+// selector never changes, so its labels come first. It demands no value from the own template, because
+// the wait would then miss a Pod of another revision.
+func (p *planner) without(other advice.Workload) string {
+	own, theirs := p.today.Template.Labels, other.Template.Labels
+	for _, set := range []labels.Set{cmp.Or(other.Selector, &metav1.LabelSelector{}).MatchLabels, theirs} {
+		for _, key := range slices.Sorted(maps.Keys(set)) {
+			if own[key] != set[key] {
+				return key + "!=" + set[key]
+			}
+		}
+	}
+	if other.Kind != p.Kind { // the controller of each kind gives its Pods a label
+		return map[string]string{
+			"Deployment": appsv1.DefaultDeploymentUniqueLabelKey, "StatefulSet": appsv1.StatefulSetPodNameLabel,
+			"DaemonSet": "pod-template-generation",
+		}[p.Kind]
+	}
+	for _, key := range slices.Sorted(maps.Keys(own)) {
+		if !labels.Set(theirs).Has(key) {
+			return key
+		}
+	}
+	p.block("the Pods of %s %s have the same labels, so no command can wait for only the Pods of %s: "+
+		"give one Pod template another label", other.Kind, other.Name, p.Name)
+	return ""
 }
 
 // selector is empty if the workload has no valid one.

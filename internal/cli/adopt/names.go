@@ -57,7 +57,7 @@ func (p *planner) suggestNames() {
 		return !l.shared() || len(p.otherWorkloads(l.service)) > 0
 	}))
 	if len(links) > 0 {
-		step := byHand("Set %s. With the number, the next active Pod refuses its share of the clients until its app "+
+		step := byHand("Set %s. With the number, a new holder refuses clients until its app "+
 			"listens, and kubectl port-forward fails on a standby.", describeTargets(links))
 		if p.Helm == nil {
 			step.Commands = append(p.namePorts(links), p.awaitRollout())

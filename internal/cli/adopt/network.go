@@ -3,25 +3,12 @@ package adopt
 import (
 	"slices"
 	"strings"
-
-	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 )
 
 // openEgress adds a step for NetworkPolicies that limit the Pods' egress. It is the first step,
 // because such a policy can keep all new Pods from reaching Redis.
 func (p *planner) openEgress() {
-	var names []string
-	for _, policy := range all[*networkingv1.NetworkPolicy](p.Beside) {
-		selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
-		types := policy.Spec.PolicyTypes
-		limits := len(types) == 0 && len(policy.Spec.Egress) > 0 || slices.Contains(types, networkingv1.PolicyTypeEgress)
-		if err == nil && limits && selector.Matches(labels.Set(p.today.Template.Labels)) {
-			names = append(names, policy.Name)
-		}
-	}
-	if len(names) > 0 {
+	if names := p.today.EgressPolicies(p.cluster); len(names) > 0 {
 		p.Steps = append(p.Steps, byHand("Allow the Pods to reach DNS, the Redis nodes and the API server. "+
 			"NetworkPolicy %s limits their egress.", strings.Join(names, ", ")))
 	}

@@ -144,6 +144,7 @@ func (w *world) run(t *testing.T, command string, now state) {
 	t.Helper()
 	has := func(part string) bool { return strings.Contains(command, part) }
 	switch {
+	case has("--dry-run"):
 	case has("patch service/"):
 		w.service = patched(t, w.service, command)
 	case has("patch "):

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // canShareMachine reports whether a second Pod could start if it had to run beside the first one.
@@ -52,23 +53,65 @@ func (p *planner) lacksSpread() bool {
 		return false
 	}
 	placedByUser := p.today.OnOneMachine() || slices.ContainsFunc(spec.TopologySpreadConstraints, byMachine) ||
-		p.repelsItself()
+		p.repelsItself() || slices.ContainsFunc(p.preferredApart(), func(t corev1.WeightedPodAffinityTerm) bool {
+		return p.today.SelectedBy(t.PodAffinityTerm.LabelSelector)
+	})
 	tiedByVolume := slices.ContainsFunc(p.open, hasHarm(advice.NeedsAffinity, advice.MayNotMount))
 	return !placedByUser && !tiedByVolume
 }
 
-// spread returns a spread constraint that leaves no Pod Pending. The constraint counts only the
-// Pods of one revision, or else the old Pods of a rollout would push all new ones to the same
-// machine.
+// spread returns a spread constraint that leaves no Pod Pending.
 func (p *planner) spread() Tree {
 	added := corev1.TopologySpreadConstraint{
 		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
-		LabelSelector: p.today.Selector,
-	}
-	if p.today.Deployment != nil {
-		added.MatchLabelKeys = []string{appsv1.DefaultDeploymentUniqueLabelKey}
+		LabelSelector: p.today.Selector, MatchLabelKeys: p.revisionKeys(),
 	}
 	return Tree{"topologySpreadConstraints": append(slices.Clone(p.today.Pod.Spec.TopologySpreadConstraints), added)}
+}
+
+// antiAffinity is spread for a chart. Most charts have a value affinity, and few have one for a
+// spread constraint.
+func (p *planner) antiAffinity() Tree {
+	term := corev1.PodAffinityTerm{
+		TopologyKey: corev1.LabelHostname, LabelSelector: p.today.Selector, MatchLabelKeys: p.revisionKeys(),
+	}
+	terms := append(p.preferredApart(), corev1.WeightedPodAffinityTerm{Weight: 100, PodAffinityTerm: term})
+	return nest("affinity.podAntiAffinity", Tree{"preferredDuringSchedulingIgnoredDuringExecution": terms})
+}
+
+// revisionKeys lets a rule count only the Pods of one revision. Otherwise, the old Pods of a rollout
+// would push all new ones to the same machine.
+func (p *planner) revisionKeys() []string {
+	if p.today.Deployment == nil {
+		return nil
+	}
+	return []string{appsv1.DefaultDeploymentUniqueLabelKey}
+}
+
+func (p *planner) preferredApart() []corev1.WeightedPodAffinityTerm {
+	if a := p.today.Pod.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
+		return slices.Clone(a.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution)
+	}
+	return nil
+}
+
+// checkPlacement checks where the Pods of podlease.io/standbys would run, because a chart ignores a
+// value that it does not know.
+func (p *planner) checkPlacement() {
+	if p.today.Standbys() == 0 || !p.wish.Check {
+		return
+	}
+	parts := p.today.Parts(p.cluster.Claims)
+	for _, part := range parts {
+		if part.Harm == advice.NeedsAffinity && p.canShareMachine() {
+			p.block("%s: remove %s, or give the Pods %s", part.Effect, annotations.Standbys, compactJSON(p.affinity()))
+		} else if !isAcceptable(part) {
+			p.block("%s: remove %s", part.Effect, annotations.Standbys)
+		}
+	}
+	if p.lacksSpread() && !slices.ContainsFunc(parts, hindersStart) {
+		p.warn("no rule keeps a standby off the active Pod's machine: give the Pods %s", compactJSON(p.antiAffinity()))
+	}
 }
 
 // repelsItself reports whether a required anti-affinity keeps the Pods apart.

@@ -148,7 +148,7 @@ func (all objects) follow(t *testing.T, steps []adopt.Step, check func(state)) {
 	t.Helper()
 	for _, step := range steps {
 		for _, command := range step.Commands {
-			if _, args, isPatch := strings.Cut(command, " patch "); isPatch {
+			if _, args, isPatch := strings.Cut(command, " patch "); isPatch && !strings.Contains(args, "--dry-run") {
 				name := strings.Fields(args)[0]
 				all[name] = patched(t, all[name], command)
 				check(all.state(t))

@@ -97,8 +97,10 @@ func (p *planner) accepts(part advice.Part) bool {
 }
 
 // mayNotStart reports whether a new Pod may have to wait for an old one's volume or port.
-func (p *planner) mayNotStart() bool {
-	return slices.ContainsFunc(p.open, hasHarm(advice.MayNotMount, advice.NeedsAffinity, advice.OnlyOnePod))
+func (p *planner) mayNotStart() bool { return slices.ContainsFunc(p.open, hindersStart) }
+
+func hindersStart(part advice.Part) bool {
+	return part.Harm == advice.MayNotMount || !isAcceptable(part)
 }
 
 // finalReplicas is the number of replicas after the steps.
@@ -161,6 +163,9 @@ func (p *planner) describeGain() {
 	default:
 		p.Gain, p.GainText = Nothing, "nothing without a standby: one Pod fails over no faster than today, "+
 			"and it needs Redis to work"
+	}
+	if p.Gain == FailOver || p.Gain == FasterRollouts {
+		p.GainText += ". The next active app lacks the old one's memory, and the files in its container"
 	}
 	if p.addsAffinity {
 		p.warn("the Pod affinity for the ReadWriteOnce claim also ties new Pods to a dead machine, until you delete its " +

@@ -61,7 +61,13 @@ func (p *planner) planSteps() {
 	default:
 		p.replacePods()
 	}
-	if flag := p.ownElection(); flag != "" && p.stopsStandbys() {
+	switch flag := p.ownElection(); {
+	case flag == "" || !p.stopsStandbys():
+	case p.Helm != nil: // many charts have no value for it
+		p.warn("the app has its own leader election (%s), so two replicas already fail over without podlease", flag)
+		p.Optional = append(p.Optional,
+			byHand("Turn the app's own leader election off (%s). Without that, it delays each hand-over.", flag))
+	default:
 		p.step(fmt.Sprintf("Now turn the app's own leader election off (%s). Until now, it has kept old Pods apart "+
 			"from the active one. From now on, it would only delay each hand-over.", flag))
 	}
@@ -238,7 +244,7 @@ func (p *planner) restart() int32 {
 			p.merge(p.workload(), whenScaled("Retain")))
 	}
 	p.step(how+", and wait. An old Pod obeys no lease, so it must end before a new one starts.",
-		p.merge(p.workload(), stop), p.awaitPods("--for=delete"))
+		p.patch(p.workload(), p.Patch)+" --dry-run=server", p.merge(p.workload(), stop), p.awaitPods("--for=delete"))
 	p.annotate("Add the annotations.")
 	p.step("Start again, and wait until the new Pods have podlease.",
 		p.merge(p.workload(), start), p.awaitRollout(), p.awaitSidecars())

@@ -17,7 +17,7 @@ func (p *planner) planWayBack() {
 		p.WayBack = append(p.WayBack, Step{Text: text, Commands: append([]string{}, commands...)})
 	}
 	if flag := p.ownElection(); flag != "" && p.stopsStandbys() {
-		back(fmt.Sprintf("Turn the app's own leader election on again (%s), and wait for the rollout.", flag))
+		back(fmt.Sprintf("Turn the app's own leader election on again (%s) if it is off, and wait for the rollout.", flag))
 	}
 	const restore = "Restore the settings of today."
 	switch {

@@ -1,16 +1,21 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/podlease/podlease/internal/admission/advice"
 )
 
 // Object reads one object.
@@ -46,7 +51,8 @@ func (c *Cluster) CustomObjects(
 	ctx context.Context, kind schema.GroupVersionResource, namespace string,
 ) ([]byte, error) {
 	return c.clients[Pods.GroupVersion()].Get().AbsPath("/apis", kind.Group, kind.Version).
-		Namespace(namespace).Resource(kind.Resource).SetHeader("Accept", "application/json").DoRaw(ctx)
+		NamespaceIfScoped(namespace, namespace != "").Resource(kind.Resource).
+		SetHeader("Accept", "application/json").DoRaw(ctx)
 }
 
 // Surroundings lists the kinds that package advice reads, except Services. For a kind that it cannot
@@ -65,5 +71,28 @@ func (c *Cluster) Surroundings(
 	add("limit ranges", corev1.SchemeGroupVersion, "limitranges")
 	add("quotas", corev1.SchemeGroupVersion, "resourcequotas")
 	add("claims", corev1.SchemeGroupVersion, "persistentvolumeclaims")
+	for _, resource := range []string{"servicemonitors", "podmonitors"} {
+		found, err := c.monitors(ctx, resource, namespace)
+		if objects = append(objects, found...); err != nil {
+			skip("monitors", fmt.Errorf("list %s in %s: %w", resource, place(namespace), err))
+		}
+	}
 	return objects
+}
+
+// monitors ignores a refusal, because a cluster without the Prometheus Operator refuses most users too.
+func (c *Cluster) monitors(ctx context.Context, resource, namespace string) (objects []metav1.Object, err error) {
+	kind := schema.GroupVersionResource{Group: advice.MonitorGroup, Version: "v1", Resource: resource}
+	body, err := c.CustomObjects(ctx, kind, namespace)
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return nil, nil
+	}
+	var list struct {
+		Items []advice.Monitor `json:"items"`
+	}
+	err = cmp.Or(err, json.Unmarshal(body, &list))
+	for n := range list.Items {
+		objects = append(objects, &list.Items[n])
+	}
+	return objects, err
 }

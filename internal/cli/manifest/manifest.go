@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -23,6 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/base/plaintext"
 )
 
@@ -40,8 +43,8 @@ type reader struct {
 	copied  int
 }
 
-// Read returns the workloads, Services, claims, autoscalers, NetworkPolicies, LimitRanges and quotas
-// of all documents. A workload of another kind is a [Foreign]. Read skips all other objects.
+// Read returns the workloads, Services, claims, autoscalers, NetworkPolicies, LimitRanges, quotas and
+// monitors of all documents. A workload of another kind is a [Foreign]. Read skips all other objects.
 func Read(from io.Reader) ([]metav1.Object, error) {
 	text, err := io.ReadAll(io.LimitReader(from, maxSize+1))
 	if err != nil {
@@ -103,6 +106,12 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 		if other := foreign(kind, value); other != nil {
 			r.objects = append(r.objects, other)
 		}
+		if kind.GroupVersionKind().Group == advice.MonitorGroup && strings.HasSuffix(kind.Kind, "Monitor") {
+			monitor := &advice.Monitor{TypeMeta: kind}
+			if json.Unmarshal(value, monitor) == nil { // a wrong monitor scrapes nothing, and stops no plan
+				r.objects = append(r.objects, monitor)
+			}
+		}
 		return checkKind(kind)
 	}
 	if err := unmarshal(value, object); err != nil {
@@ -156,7 +165,31 @@ func unmarshal(value []byte, object metav1.Object) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(value, object)
+	if err := json.Unmarshal(value, object); err != nil {
+		return cmp.Or(unquoted(untyped, ""), err)
+	}
+	return nil
+}
+
+// unquoted returns an error for the first annotation or label below a path that is no string. The
+// error of package json names no key.
+func unquoted(tree map[string]any, path string) error {
+	wantsStrings := strings.HasSuffix(path, "metadata.annotations") || strings.HasSuffix(path, "metadata.labels")
+	for _, key := range slices.Sorted(maps.Keys(tree)) {
+		switch value := tree[key].(type) {
+		case string, nil:
+		case map[string]any:
+			if err := unquoted(value, path+"."+key); err != nil {
+				return err
+			}
+		default:
+			if wantsStrings {
+				return fmt.Errorf(`%s[%q] is %v, which is no string: want the value in quotes, as in "1" or "off"`,
+					path[1:], key, value)
+			}
+		}
+	}
+	return nil
 }
 
 func (r *reader) decodeList(value []byte, items metav1.TypeMeta, lists int) error {

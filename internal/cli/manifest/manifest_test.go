@@ -54,7 +54,12 @@ func TestReadFindsBothObjectsInEachFormOfKubectl(t *testing.T) {
 func TestReadRefusesWhatWouldLoseAnObjectOrExhaustTheMemory(t *testing.T) {
 	aliases := "a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 9) + "]\n"
 	for name, tc := range map[string]struct{ text, want string }{
-		"joined files":              {yamlService + yamlDeployment, "line 5 repeats the key kind: want a line ---"},
+		"joined files": {yamlService + yamlDeployment, "line 5 repeats the key kind: want a line ---"},
+		"a number as annotation": {
+			"apiVersion: apps/v1\nkind: Deployment\nspec: {template: {metadata: {annotations: {podlease.io/standbys: 1}}}}",
+			`spec.template.metadata.annotations["podlease.io/standbys"] is 1, which is no string: want the value in quotes`,
+		},
+		"off as a label":            {"apiVersion: v1\nkind: Service\nmetadata: {labels: {a: off}}", `labels["a"] is false`},
 		"no kind":                   {"apiVersion: v1\nmetadata: {name: a}", `kind is ""`},
 		"a kind in capitals":        {"apiVersion: v1\nkind: SERVICE", `kind is "SERVICE"`},
 		"joined mappings":           {"{kind: Service}\n{kind: Job}", "want a line ---"},

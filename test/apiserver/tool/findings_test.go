@@ -2,11 +2,19 @@ package tool_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"strings"
 
+	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 	"sigs.k8s.io/yaml"
+
+	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/controller/webhook"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -24,6 +32,30 @@ func createObject(ctx context.Context, namespace, group, resource, spec string) 
 		return admin.RESTClient().Delete().AbsPath(path, "web").
 			Param("propagationPolicy", string(metav1.DeletePropagationBackground)).Do(ctx).Error()
 	})
+}
+
+// oneQuorum lets each namespace use the quorum.
+type oneQuorum struct{ webhook.Quorums }
+
+func (oneQuorum) MayUse(context.Context, string, string) (bool, error) { return true, nil }
+
+// applyAgain sends the stored Deployment web to the check at apply. This API server has no webhook,
+// so it also stores a workload that the check refuses.
+func applyAgain(ctx context.Context, namespace string, operation admissionv1.Operation) admission.Response {
+	GinkgoHelper()
+	live, err := client.New(server.AdminConfig(), client.Options{})
+	Expect(err).NotTo(HaveOccurred())
+	stored, err := admin.RESTClient().Get().AbsPath("/apis/apps/v1/namespaces", namespace, "deployments/web").DoRaw(ctx)
+	Expect(err).NotTo(HaveOccurred())
+	var request admission.Request
+	request.Kind.Kind, request.Namespace, request.Operation = "Deployment", namespace, operation
+	request.Object.Raw, request.OldObject.Raw = stored, stored
+	handler := &webhook.Workloads{
+		Settings: injection.Settings{Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"redis"}}}},
+		Quorums:  oneQuorum{}, Live: live,
+		Conflicts: func(context.Context, *corev1.Pod) (string, error) { return "", nil },
+	}
+	return handler.Handle(ctx, request)
 }
 
 var _ = Describe("The findings of podlease doctor", func() {
@@ -69,6 +101,60 @@ var _ = Describe("The findings of podlease doctor", func() {
 		Expect(examine(ctx, ns).of("limit-range-refuses-pods")).To(says("warning", found, advice, "containers-do-not-fit"))
 		pod{ns, "web", "web-0", "active", answersAs("active", ""), nil}.create(ctx)
 		Expect(examine(ctx, ns).of("limit-range-refuses-pods")).To(says("fit", found, advice, "containers-do-not-fit"))
+	}, SpecTimeout(timeout))
+
+	DescribeTable("are those of adopt and of the check at apply", func(ctx SpecContext, set, more, kind, verdict string) {
+		ns := newNamespace(ctx, fmt.Sprint("callers-", CurrentSpecReport().LineNumber()))
+		createObject(ctx, ns, core, "services", "{selector: {app: web}, ports: [{port: 80, targetPort: http}]}")
+		createObject(ctx, ns, apps, "deployments", workload(set, more))
+
+		d := examine(ctx, ns)
+		Expect(d.of(kind).Verdict).To(Equal(verdict))
+		var doctor []string
+		for _, c := range d.Set {
+			if text, found := strings.CutPrefix(c.Found, "Deployment "+ns+"/web: "); found {
+				doctor = append(doctor, strings.TrimSuffix(text+": "+c.Advice, ": "))
+			}
+		}
+
+		var plan struct{ Blockers, Warnings []string }
+		printed := podlease(ctx, "adopt", "-n", ns, "deployment/web", "--check", "-o=json")
+		Expect(json.Unmarshal([]byte(printed.stdout), &plan)).To(Succeed(), printed.stderr)
+		for _, blocker := range plan.Blockers {
+			plan.Warnings = append(plan.Warnings, strings.TrimPrefix(blocker, "the webhook would refuse the workload: "))
+		}
+		Expect(plan.Warnings).To(ConsistOf(doctor))
+
+		Expect(applyAgain(ctx, ns, admissionv1.Update).Warnings).To(ConsistOf(doctor))
+		Expect(applyAgain(ctx, ns, admissionv1.Create).Allowed).To(Equal(printed.code == 0))
+	},
+		Entry("nothing", server, "", "workload-warning", ""),
+		Entry("a refused Pod", server+", podlease.io/ttl: banana", "", "workload-refused", "warning"),
+		Entry("a refused strategy", server+", podlease.io/readiness: active", "replicas: 3,", "workload-refused", "warning"),
+		Entry("a misspelled key", server+", podlease.io/tll: 5s", "", "workload-warning", "warning"),
+		Entry("a warning for each Pod", server+`, podlease.io/priority: "5"`, "", "workload-warning", "fit"),
+		Entry("a missing probe", "podlease.io/mode: ask", "", "workload-warning", "fit"),
+		Entry("a paused rollout", server, "paused: true,", "canary-takes-all", "fit"),
+		Entry("forwarded metrics", server+`, prometheus.io/scrape: "true"`, "", "metrics-forwarded", "fit"),
+	)
+
+	It("have a monitor at a forwarded port, which adopt names too", func(ctx SpecContext) {
+		Expect(admin.RESTClient().Post().AbsPath("/apis/apiextensions.k8s.io/v1/customresourcedefinitions").
+			Body([]byte(`{"metadata": {"name": "podmonitors.monitoring.coreos.com"}, "spec": {
+"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"plural": "podmonitors", "kind": "PodMonitor"},
+"versions": [{"name": "v1", "served": true, "storage": true,
+"schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`)).
+			Do(ctx).Error()).To(Succeed())
+		ns := newNamespace(ctx, "monitor")
+		Eventually(ctx, func() error {
+			return admin.RESTClient().Post().AbsPath("/apis/monitoring.coreos.com/v1/namespaces", ns, "podmonitors").
+				Body([]byte(`{"apiVersion": "monitoring.coreos.com/v1", "kind": "PodMonitor", "metadata": {"name": "web"},
+"spec": {"podMetricsEndpoints": [{"port": "http"}]}}`)).Do(ctx).Error()
+		}).Should(Succeed())
+		createObject(ctx, ns, apps, "deployments", workload(server, ""))
+		Expect(diagnose(podlease(ctx, "doctor", "-o=json")).of("monitor-counts-twice")).
+			To(says("fit", "PodMonitor web", "action: keep", "metrics-count-twice"))
+		Expect(podlease(ctx, "adopt", "-n", ns, "deployment/web").stdout).To(ContainSubstring("PodMonitor web"))
 	}, SpecTimeout(timeout))
 
 	It("have a quota that leaves a Job without a Pod", func(ctx SpecContext) {
