@@ -22,7 +22,7 @@ func (w Workload) withoutProbe(Cluster) []podplan.Finding {
 
 // followsProbes reports whether the probes of the app's container decide its health.
 func (w Workload) followsProbes() bool {
-	return w.App != nil && cmp.Or(w.Template.Annotations[annotations.AppHealth], annotations.Auto) == annotations.Auto
+	return w.App != nil && annotations.FollowsProbes(w.Template.Annotations[annotations.AppHealth])
 }
 
 // withoutLiveness finds an app whose readiness probe must also stand for a liveness probe.

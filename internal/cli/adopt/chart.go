@@ -121,7 +121,10 @@ func (p *planner) standbyStep(text string) Step {
 	p.assume(p.workload(), nest("spec", Tree{"replicas": 2}))
 	all := maps.Clone(p.Annotations)
 	all[annotations.Standbys] = "1"
-	commands := []string{p.renderCheck(), p.upgrade(), p.awaitUpdated(2)}
+	commands := []string{p.upgrade(), p.awaitUpdated(2)}
+	if p.standbyIsOptional { // the chart may have ignored a value that the standby needs
+		commands = slices.Insert(commands, 0, p.renderCheck())
+	}
 	return Step{Text: text, Values: Tree{AnnotationsValue: all}, Commands: commands}
 }
 
