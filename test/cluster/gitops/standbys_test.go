@@ -77,6 +77,9 @@ func (r *relay) follow(ctx context.Context, steps []adopt.Step) {
 			if strings.HasSuffix(command, "--replicas=0") {
 				r.patchApplication(ctx, "spec: {syncPolicy: {automated: null}}")
 			}
+			if strings.Contains(command, "--dry-run") { // Argo CD makes no release
+				continue
+			}
 			if strings.HasPrefix(command, "helm upgrade") {
 				r.sync(ctx)
 				continue

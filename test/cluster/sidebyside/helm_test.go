@@ -193,7 +193,7 @@ func (r *helmRelease) goBack() {
 	}
 	for _, step := range r.plan.WayBack {
 		for _, command := range step.Commands {
-			if r.chart.rollsBack && strings.HasPrefix(command, "helm upgrade") {
+			if r.chart.rollsBack && strings.HasPrefix(command, "helm upgrade") && !strings.Contains(command, "--dry-run") {
 				r.rollback("1")
 			} else {
 				r.shell(command)
