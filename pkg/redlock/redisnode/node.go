@@ -119,7 +119,7 @@ type Node struct {
 	writers       sync.WaitGroup // see writeBatch
 
 	listening    sync.Mutex // never locked together with mu
-	listener     *listener  // nil without subscriptions
+	listener     *listener  // nil without recent subscriptions
 	logForbidden sync.Once
 }
 
@@ -235,12 +235,14 @@ func (n *Node) Connecting() <-chan struct{} {
 	return nil
 }
 
+var errReconnect = fmt.Errorf("%w to resolve the name again", errAbandoned)
+
 // Reconnect replaces the node's connections, so that it resolves its name again. Requests that are
 // under way fail, and later ones wait for the new connection. See [redlock.Node].
 func (n *Node) Reconnect() {
 	n.mu.Lock()
 	if n.session != nil {
-		n.session.fail(fmt.Errorf("%w to resolve the name again", errAbandoned))
+		n.session.fail(errReconnect)
 	}
 	n.mu.Unlock()
 	n.listening.Lock()

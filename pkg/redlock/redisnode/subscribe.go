@@ -20,6 +20,9 @@ const (
 	// pingAfter is how long the connection for notices may be silent before the client sends a PING.
 	// TCP keep-alives detect a lost peer earlier, without a command.
 	pingAfter = 30 * time.Second
+	// idleFor is how long the connection for notices stays open without a subscription. Processes that
+	// take turns at a lock would otherwise connect and log in for each turn.
+	idleFor = time.Second
 	// forbiddenRetry is how often the client retries subscriptions that the ACL forbids.
 	forbiddenRetry = 5 * time.Minute
 )
@@ -31,7 +34,7 @@ var (
 )
 
 // Subscribe implements [redlock.Node]. All subscriptions of a node share one connection, which
-// exists only while there are any. Subscribe delivers nothing if the server forbids the
+// closes a second after the last one. Subscribe delivers nothing if the server forbids the
 // subscription. Notices only make hand-overs faster.
 func (n *Node) Subscribe(ctx context.Context, channel string, deliver func(redlock.Notice)) {
 	if !n.addSubscription() {
@@ -81,6 +84,7 @@ type listener struct {
 	// The mutex Node.listening guards these.
 	subscribers map[string][]*subscriber // by channel
 	conn        *pubSub                  // nil without a connection
+	idle        *time.Timer              // calls stopIfIdle
 }
 
 // join adds a subscriber. The first one starts a listener.
@@ -101,7 +105,7 @@ func (n *Node) join(s *subscriber) {
 	}
 }
 
-// leave removes a subscriber. The last one stops the listener.
+// leave removes a subscriber.
 func (n *Node) leave(s *subscriber) {
 	s.mu.Lock()
 	s.deliver = nil
@@ -115,12 +119,26 @@ func (n *Node) leave(s *subscriber) {
 		return
 	}
 	delete(l.subscribers, s.channel)
-	switch {
-	case len(l.subscribers) == 0:
+	if l.conn == nil {
+		l.stopIfIdle()
+		return
+	}
+	l.conn.unsubscribe(s.channel)
+	if l.idle != nil {
+		l.idle.Stop()
+	}
+	l.idle = time.AfterFunc(idleFor, func() {
+		n.listening.Lock()
+		defer n.listening.Unlock()
+		l.stopIfIdle()
+	})
+}
+
+// stopIfIdle stops a listener without subscribers. It needs Node.listening.
+func (l *listener) stopIfIdle() {
+	if len(l.subscribers) == 0 && l.n.listener == l {
 		l.stop()
-		n.listener = nil
-	case l.conn != nil:
-		l.conn.unsubscribe(s.channel)
+		l.n.listener = nil
 	}
 }
 
@@ -269,6 +287,7 @@ func (l *listener) disconnected() {
 	l.n.listening.Lock()
 	defer l.n.listening.Unlock()
 	l.conn = nil
+	l.stopIfIdle()
 }
 
 // serve delivers notices until the connection breaks.

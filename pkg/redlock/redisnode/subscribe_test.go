@@ -155,6 +155,28 @@ var _ = Describe("a subscription", func() {
 		Eventually(again).Should(subscribed)
 	})
 
+	It("leaves its connection to the next subscription, and closes it if none comes", func() {
+		ask(node, probe())
+		count := func(section, field string) string { return server.Client().InfoMap(ctx).Item(section, field) }
+		clients := count("Clients", "connected_clients")
+		Eventually(func() bool { // a busy machine may need more than two tries
+			before := count("Stats", "total_connections_received")
+			notices, end := subscribeTo(node, "a")
+			Eventually(notices).Should(Receive(Equal(redlock.Notice{Subscribed: true})))
+			end()
+			return count("Stats", "total_connections_received") == before
+		}).Should(BeTrue(), "each subscription makes a new connection")
+		Eventually(count).WithArguments("Clients", "connected_clients").Should(Equal(clients))
+	})
+
+	It("connects again after Reconnect", func() {
+		notices := subscribe(node)
+		Eventually(notices).Should(Receive(Equal(redlock.Notice{Subscribed: true})))
+		node.Reconnect()
+		Expect(ask(node, take("a")).Outcome).To(Equal(redlock.Taken))
+		Eventually(notices).Should(Receive(Equal(redlock.Notice{Subscribed: true})))
+	})
+
 	It("unsubscribes from its channel even if it ends while the client connects", func() {
 		through := link.Start(GinkgoTB(), server.Addr())
 		node := open(redisnode.Config{Address: through.Addr()})

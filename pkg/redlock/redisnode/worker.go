@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -142,7 +143,7 @@ func (w *worker) connected(r dialResult) {
 // lost replaces the connection. It does so at once, unless the lost connection was new and brought
 // no reply either.
 func (w *worker) lost(l lostSession) {
-	if l.answered || time.Since(l.connectedAt) > maxBackoff {
+	if l.answered || time.Since(l.connectedAt) > maxBackoff || errors.Is(l.reason, errReconnect) {
 		w.tries = 0
 	}
 	w.session, w.lastErr = nil, l.reason
