@@ -104,7 +104,7 @@ var catalogue = []row{
 	{podplan.MeshClearText, Rating{Mistake, hint | DoctorsPods, general}, injected, nil},
 	{"run-lost", Rating{Note, hint, general}, injected, Workload.runHints},
 	{podplan.PartInStandby, Rating{Note, hint, general}, injected, Workload.partsInStandby},
-	{podplan.StandbyMissing, Rating{Mistake, Doctor, "standby-missing"}, injected, Workload.missingStandby},
+	{podplan.StandbyMissing, Rating{Mistake, Doctor, "standby-missing"}, asks, Workload.missingStandby},
 	{podplan.StandbysRemoved, Rating{Note, Apply, general}, exists, nil},
 	{"old-pods-scaled", Rating{Mistake, Apply, general}, asks, Workload.oldPodsScaled},
 	{podplan.StandbysUnused, Rating{Note, Apply, general}, asks, Workload.firstStandby},

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 	"sigs.k8s.io/yaml"
 
@@ -43,6 +44,7 @@ func (oneQuorum) MayUse(context.Context, string, string) (bool, error) { return 
 // so it also stores a workload that the check refuses.
 func applyAgain(ctx context.Context, namespace string, operation admissionv1.Operation) admission.Response {
 	GinkgoHelper()
+	log.SetLogger(GinkgoLogr)
 	live, err := client.New(server.AdminConfig(), client.Options{})
 	Expect(err).NotTo(HaveOccurred())
 	stored, err := admin.RESTClient().Get().AbsPath("/apis/apps/v1/namespaces", namespace, "deployments/web").DoRaw(ctx)
