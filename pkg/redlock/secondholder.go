@@ -69,7 +69,8 @@ func (m *lockStateMachine) checkSuspect(now time.Duration, e *event) {
 	m.servers.addSecondHolder(m.keys.Lock, r.Owner, other.TTL)
 	m.out.reconnect = true
 	m.endLease(now, fmt.Errorf("%w: %s keeps renewing its key on Redis node %s: "+
-		"check that all candidates reach the same servers", ErrSecondHolder, ownerName(r.Owner), m.servers.names[e.sent.node]))
+		"check that all candidates reach the same servers",
+		ErrSecondHolder, ownerName(r.Owner), m.servers.names[e.sent.node]))
 }
 
 // secondHolder is a token because of which a lease has ended. The Locker keeps it, because each call
