@@ -53,7 +53,8 @@ func TestEveryKindOfProbeReachesTheSidecar(t *testing.T) {
 		for _, onLoss := range []string{"none", "exit", "exec"} {
 			c, want := sidecar(t, probed(t, "readinessProbe: {"+fields+"}", "on-loss", onLoss)), tt.want
 			required := tt.required && onLoss != "exec"
-			if hasArg(c, "--app-health="+want.URL) != required {
+			given := slices.ContainsFunc(c.Args, func(arg string) bool { return strings.HasPrefix(arg, "--app-health") })
+			if given != required || required && !hasArg(c, "--app-health="+want.URL) {
 				t.Errorf("%s, %s: arguments %q, want --app-health: %v", fields, onLoss, c.Args, required)
 			}
 			if required {

@@ -108,6 +108,30 @@ func TestEachKindOfAddressWorks(t *testing.T) {
 	}
 }
 
+func TestServerRefusesAClientWithoutItsCredentials(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		options []redistest.Option
+		remove  func(*redis.Options)
+	}{
+		"password": {[]redistest.Option{redistest.WithPassword("s3cret")}, func(o *redis.Options) { o.Password = "" }},
+		"mtls": {
+			[]redistest.Option{redistest.WithTLS(redistest.NewCA(t)), redistest.WithConfig("tls-auth-clients yes")},
+			func(o *redis.Options) { o.TLSConfig.Certificates = nil },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			options := redistest.Start(t, tc.options...).AdminOptions()
+			tc.remove(options)
+			client := redis.NewClient(options)
+			defer client.Close()
+			if client.Ping(t.Context()).Err() == nil {
+				t.Error("the server answers, want a refusal")
+			}
+		})
+	}
+}
+
 func TestUserHasOnlyItsRights(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.WithUser("app", "pw", "~app:* +@all"))
