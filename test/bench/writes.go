@@ -74,8 +74,9 @@ func startPod(
 		return err
 	}
 	credentials := filepath.Dir(sidecartest.File(r, ""))
-	err = errors.Join(
-		os.WriteFile(filepath.Join(credentials, "token"), []byte(api.AdminConfig().BearerToken), 0o600),
+	token, err := api.AdminToken(ctx)
+	err = errors.Join(err,
+		os.WriteFile(filepath.Join(credentials, "token"), []byte(token), 0o600),
 		os.Symlink(api.CAFile(), filepath.Join(credentials, "ca.crt")),
 	)
 	if err != nil {

@@ -26,7 +26,7 @@ const signalTimeout = 20 * time.Second
 type Process struct {
 	cmd    *exec.Cmd
 	done   chan struct{} // closed when the program has ended
-	output output
+	output Output
 }
 
 // Start starts a command and collects its output. When this process ends for any reason, the kernel
@@ -101,11 +101,14 @@ func (p *Process) Kill() error {
 }
 
 // Freeze stops the program with SIGSTOP, and returns when it has stopped.
-func (p *Process) Freeze() error {
+func (p *Process) Freeze() error { return Freeze(p.cmd.Process) }
+
+// Freeze does the same for a program that this package has not started.
+func Freeze(p *os.Process) error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	return p.waitStopped(true)
+	return waitStopped(p.Pid, true)
 }
 
 // Thaw continues a frozen program. It does nothing if the program runs or has ended.
@@ -116,14 +119,14 @@ func (p *Process) Thaw() error {
 	if err := p.Signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	return p.waitStopped(false)
+	return waitStopped(p.PID(), false)
 }
 
 // waitStopped waits until the program is stopped, or until it runs again if want is false. A signal
 // takes effect shortly after it was sent.
-func (p *Process) waitStopped(want bool) error {
+func waitStopped(pid int, want bool) error {
 	for end := time.Now().Add(signalTimeout); time.Now().Before(end); time.Sleep(100 * time.Microsecond) {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil {
 			return err
 		}
@@ -132,7 +135,7 @@ func (p *Process) waitStopped(want bool) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("process %d: want stopped=%v, not reached in %v", p.PID(), want, signalTimeout)
+	return fmt.Errorf("process %d: want stopped=%v, not reached in %v", pid, want, signalTimeout)
 }
 
 // FreePort returns a free port on 127.0.0.1. No process gets the same port until this one has ended.
@@ -166,19 +169,19 @@ func reserve(port int) error {
 	return nil
 }
 
-// output is a buffer that is safe to read while a program writes to it.
-type output struct {
+// Output is a buffer that is safe to read while a program writes to it.
+type Output struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (o *output) Write(b []byte) (int, error) {
+func (o *Output) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.buf.Write(b)
 }
 
-func (o *output) String() string {
+func (o *Output) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.buf.String()

@@ -1,76 +1,44 @@
-// Package controlplane runs a real kube-apiserver with its etcd for tests. A test can stop, freeze
-// and restart the API server. There are no Kubernetes nodes and no controllers. Both programs end
-// with the test's process.
+// Package controlplane runs a real kube-apiserver with its etcd through controller-runtime's envtest.
+// A test can stop, freeze and restart the API server. There are no Kubernetes nodes and no
+// controllers. Both programs end with the test's process.
 package controlplane
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"time"
 
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/util/cert"
-	"k8s.io/client-go/util/keyutil"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/podlease/podlease/internal/testkit/child"
+	"github.com/podlease/podlease/internal/testkit/kubetest"
 )
 
-// version returns the Kubernetes version that test/cluster/cluster uses.
-func version() string {
-	const newest, packaged = "v1.37.2", "v1.34.3"
-	asked := os.Getenv("KUBE_VERSION")
-	if _, err := exec.LookPath("micromamba"); err == nil && asked == "" {
-		return packaged
-	}
-	if asked == "" || asked == "newest" {
-		return newest
-	}
-	return asked
-}
+// timeout limits the start and the end of a program. It is long, because the machine may be busy.
+const timeout = 2 * time.Minute
 
-// startTimeout limits the wait until the API server is ready. It is long, because the machine may
-// be busy.
-const startTimeout = 2 * time.Minute
-
-const (
-	adminToken = "admin-of-a-test"
-	issuer     = "https://kubernetes.default.svc"
-)
+const issuer = "https://kubernetes.default.svc"
 
 // Server is a kube-apiserver with its etcd.
 type Server struct {
-	dir, bin       string
-	port           int
-	etcdClientPort int
-	etcdPeerPort   int
-	etcd           *child.Process
-	apiserver      *child.Process
-}
-
-// Binaries returns the folder with kube-apiserver and etcd. It is $KUBEBUILDER_ASSETS, or, if that
-// is not set, the folder to which test/cluster/cluster writes them.
-func Binaries() (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "podlease-cluster", "bin-"+version())
-	if assets := os.Getenv("KUBEBUILDER_ASSETS"); assets != "" {
-		dir = assets
-	}
-	for _, name := range []string{"kube-apiserver", "etcd"} {
-		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-			return "", fmt.Errorf("%w: run export KUBEBUILDER_ASSETS=$(hack/envtest-assets)", err)
-		}
-	}
-	return dir, nil
+	dir     string
+	env     *envtest.Environment
+	api     *envtest.APIServer
+	process *os.Process  // of the API server
+	output  child.Output // of the API server
 }
 
 // Start starts both programs and waits until the API server is ready.
@@ -79,39 +47,77 @@ func Start(ctx context.Context) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "controlplane-")
+	port, err := child.FreePort() // no outgoing connection takes it during a restart
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: dir, bin: bin}
-	if err := errors.Join(s.ports(), s.keys()); err != nil {
-		return nil, errors.Join(err, s.Close())
+	s := &Server{}
+	if s.dir, err = os.MkdirTemp("", "controlplane-"); err != nil {
+		return nil, err
 	}
-	if err := s.startEtcd(); err != nil {
-		return nil, errors.Join(err, s.Close())
+	log.SetLogger(logr.Discard())
+	etcd := &envtest.Etcd{Path: filepath.Join(s.dir, "etcd.sh")}
+	etcd.Configure().Set("unsafe-no-fsync", "true")
+	// With its own CertDir, the API server keeps its keys in a restart.
+	s.api = &envtest.APIServer{Path: filepath.Join(s.dir, "kube-apiserver.sh"), CertDir: s.dir, Err: &s.output}
+	s.api.Address, s.api.Port = "127.0.0.1", strconv.Itoa(port)
+	s.api.Configure().Set("service-account-issuer", issuer)
+	s.env = &envtest.Environment{
+		ControlPlane:             envtest.ControlPlane{APIServer: s.api, Etcd: etcd},
+		UseExistingCluster:       new(false), // whatever $USE_EXISTING_CLUSTER says
+		ControlPlaneStartTimeout: timeout, ControlPlaneStopTimeout: timeout,
 	}
-	if err := s.StartAPI(ctx); err != nil {
-		return nil, errors.Join(err, s.Close())
+	if err := s.start(ctx, bin); err != nil {
+		return nil, errors.Join(fmt.Errorf("%w: %s", err, &s.output), s.Close())
 	}
 	return s, nil
 }
 
-// Close ends both programs and removes their files.
-func (s *Server) Close() error {
-	var errs []error
-	for _, p := range []*child.Process{s.apiserver, s.etcd} {
-		if p != nil {
-			errs = append(errs, p.Kill())
-		}
+func (s *Server) start(ctx context.Context, bin string) error {
+	bin, err := filepath.Abs(bin)
+	err = errors.Join(err, wrapper(s.api.Path).write(filepath.Join(bin, "kube-apiserver")),
+		wrapper(s.env.ControlPlane.Etcd.Path).write(filepath.Join(bin, "etcd")))
+	if err != nil {
+		return err
 	}
-	return errors.Join(append(errs, os.RemoveAll(s.dir))...)
+	if _, err := s.env.Start(); err != nil {
+		return err
+	}
+	if err := os.WriteFile(s.CAFile(), s.env.Config.CAData, 0o600); err != nil {
+		return err
+	}
+	return s.awaitReady(ctx)
 }
 
+// awaitReady waits for /readyz. envtest waits only for /healthz, which does not cover the caches.
+func (s *Server) awaitReady(ctx context.Context) (err error) {
+	if s.process, err = wrapper(s.api.Path).process(); err != nil {
+		return err
+	}
+	admin, err := s.Admin()
+	if err != nil {
+		return err
+	}
+	return poll(ctx, func(ctx context.Context) error { return admin.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error() })
+}
+
+func poll(ctx context.Context, try func(context.Context) error) error {
+	var last error
+	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
+		last = try(ctx)
+		return last == nil, nil
+	})
+	return errors.Join(err, last)
+}
+
+// Close ends both programs and removes their files.
+func (s *Server) Close() error { return errors.Join(s.StopAPI(), s.env.Stop(), os.RemoveAll(s.dir)) }
+
 // Addr returns the address of the API server, as host:port.
-func (s *Server) Addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(s.port)) }
+func (s *Server) Addr() string { return s.api.HostPort() }
 
 // CAFile returns the path of the certificate that clients must trust.
-func (s *Server) CAFile() string { return filepath.Join(s.dir, "serving.crt") }
+func (s *Server) CAFile() string { return filepath.Join(s.dir, "ca.crt") }
 
 // Admin returns a client with all rights. Do not give it to the code under test.
 func (s *Server) Admin() (*kubernetes.Clientset, error) {
@@ -120,12 +126,33 @@ func (s *Server) Admin() (*kubernetes.Clientset, error) {
 
 // AdminConfig returns the configuration of Admin.
 func (s *Server) AdminConfig() *rest.Config {
-	return &rest.Config{
-		Host:            "https://" + s.Addr(),
-		BearerToken:     adminToken,
-		TLSClientConfig: rest.TLSClientConfig{CAFile: s.CAFile()},
-		QPS:             -1,
+	config := rest.CopyConfig(s.env.Config)
+	config.Host, config.QPS = "https://"+s.Addr(), -1
+	return config
+}
+
+// AdminKubeconfig returns the content of a kubeconfig file for Admin.
+func (s *Server) AdminKubeconfig() string { return string(s.env.KubeConfig) }
+
+// AdminToken returns a new token with all rights, for a client that cannot use Admin's certificate.
+func (s *Server) AdminToken(ctx context.Context) (string, error) {
+	admin, err := s.Admin()
+	if err != nil {
+		return "", err
 	}
+	meta, create := metav1.ObjectMeta{GenerateName: "admin-"}, metav1.CreateOptions{}
+	account, err := admin.CoreV1().ServiceAccounts("default").Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta}, create)
+	if err != nil {
+		return "", err
+	}
+	_, err = admin.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
+		ObjectMeta: meta, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "cluster-admin"},
+		Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: account.Namespace, Name: account.Name}},
+	}, create)
+	if err != nil {
+		return "", err
+	}
+	return kubetest.Token(ctx, admin, account.Namespace, account.Name, nil)
 }
 
 // Kubeconfig returns the content of a kubeconfig file. credentials is the entry of the user, such
@@ -140,105 +167,25 @@ users: [{name: test, user: {%s}}]
 }
 
 // StopAPI ends the API server with SIGKILL. etcd keeps the data.
-func (s *Server) StopAPI() error { return s.apiserver.Kill() }
+func (s *Server) StopAPI() error {
+	if s.process != nil {
+		_ = s.process.Kill() // it may have ended already
+	}
+	// Stop fails between the end of the process and the moment at which envtest notices it.
+	return poll(context.Background(), func(context.Context) error { return s.api.Stop() })
+}
+
+// StartAPI starts the API server again at the same address, and waits until it is ready.
+func (s *Server) StartAPI(ctx context.Context) error {
+	if err := s.api.Start(); err != nil {
+		return fmt.Errorf("%w: %s", err, &s.output)
+	}
+	return s.awaitReady(ctx)
+}
 
 // FreezeAPI suspends the API server with SIGSTOP. It still accepts connections, but does not
 // answer.
-func (s *Server) FreezeAPI() error { return s.apiserver.Freeze() }
+func (s *Server) FreezeAPI() error { return child.Freeze(s.process) }
 
 // ThawAPI continues a frozen API server.
-func (s *Server) ThawAPI() error { return s.apiserver.Thaw() }
-
-// StartAPI starts the API server and waits until it is ready. The port is always the same.
-func (s *Server) StartAPI(ctx context.Context) error {
-	p, err := child.Start(exec.Command(filepath.Join(s.bin, "kube-apiserver"), s.flags()...))
-	if err != nil {
-		return err
-	}
-	s.apiserver = p
-	admin, err := s.Admin()
-	if err != nil {
-		return err
-	}
-	return wait(ctx, p, func(ctx context.Context) error {
-		return admin.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error()
-	})
-}
-
-func (s *Server) flags() []string {
-	return []string{
-		"--etcd-servers=http://127.0.0.1:" + strconv.Itoa(s.etcdClientPort),
-		"--bind-address=127.0.0.1", "--secure-port=" + strconv.Itoa(s.port),
-		"--tls-cert-file=" + s.CAFile(), "--tls-private-key-file=" + filepath.Join(s.dir, "serving.key"),
-		"--token-auth-file=" + filepath.Join(s.dir, "tokens.csv"),
-		"--service-account-issuer=" + issuer,
-		"--service-account-key-file=" + filepath.Join(s.dir, "accounts.key"),
-		"--service-account-signing-key-file=" + filepath.Join(s.dir, "accounts.key"),
-		"--service-cluster-ip-range=10.0.0.0/24",
-		"--authorization-mode=RBAC",
-		// This plugin rejects Pods whose ServiceAccount does not exist, and no controller creates one
-		// here.
-		"--disable-admission-plugins=ServiceAccount",
-		"--allow-privileged=true",
-	}
-}
-
-func (s *Server) startEtcd() error {
-	client, peer := "http://127.0.0.1:"+strconv.Itoa(s.etcdClientPort), "http://127.0.0.1:"+strconv.Itoa(s.etcdPeerPort)
-	p, err := child.Start(exec.Command(filepath.Join(s.bin, "etcd"),
-		"--data-dir="+filepath.Join(s.dir, "etcd"), "--unsafe-no-fsync",
-		"--listen-client-urls="+client, "--advertise-client-urls="+client,
-		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer))
-	s.etcd = p
-	return err
-}
-
-func (s *Server) ports() (err error) {
-	for _, p := range []*int{&s.port, &s.etcdClientPort, &s.etcdPeerPort} {
-		if *p, err = child.FreePort(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// keys creates the certificate of the API server, the key that signs ServiceAccount tokens, and the
-// administrator's token.
-func (s *Server) keys() error {
-	crt, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", []net.IP{net.IPv4(127, 0, 0, 1)}, nil)
-	if err != nil {
-		return err
-	}
-	signing, err := keyutil.MakeEllipticPrivateKeyPEM()
-	if err != nil {
-		return err
-	}
-	return errors.Join(
-		s.write("serving.crt", crt), s.write("serving.key", key),
-		s.write("accounts.key", signing),
-		s.write("tokens.csv", []byte(adminToken+`,admin,admin,"system:masters"`+"\n")),
-	)
-}
-
-func (s *Server) write(name string, content []byte) error {
-	return os.WriteFile(filepath.Join(s.dir, name), content, 0o600)
-}
-
-// wait calls ready until it succeeds, the program ends, or the time is over.
-func wait(ctx context.Context, p *child.Process, ready func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	for {
-		err := ready(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-p.Done():
-			return fmt.Errorf("the API server ended before it was ready: %s", p.Output())
-		case <-ctx.Done():
-			return fmt.Errorf("the API server is not ready in time: %w: %s", err, p.Output())
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-}
+func (s *Server) ThawAPI() error { return s.process.Signal(syscall.SIGCONT) }

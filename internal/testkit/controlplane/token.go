@@ -18,7 +18,7 @@ import (
 // Token returns a ServiceAccount token that is bound to the Pod and expires at the given time. The
 // TokenRequest API cannot do this: its tokens are valid for at least ten minutes.
 func (s *Server) Token(pod *corev1.Pod, accountUID string, expires time.Time) (string, error) {
-	pem, err := os.ReadFile(filepath.Join(s.dir, "accounts.key"))
+	pem, err := os.ReadFile(filepath.Join(s.dir, "sa-signer.key")) // envtest writes it
 	if err != nil {
 		return "", err
 	}

@@ -63,6 +63,14 @@ func WithUsers(file string) Option {
 	}
 }
 
+// WithUserLines gives the server TestUser and the users of an ACL file with this content.
+func WithUserLines(content []byte) Option {
+	return func(c *Config) {
+		c.Username, c.Password = "redistest", "redistest"
+		c.Lines = append(c.Lines, TestUser+string(content))
+	}
+}
+
 // MinimalRights are the ACL rules that docs/redis.md recommends for the user of a sidecar.
 const MinimalRights = "-@all +evalsha +eval +script|load +get +set +pexpire +pttl +del +publish +subscribe " +
 	"+unsubscribe +ping +hello +time +info +client|id +client|setname ~podlease:* &podlease:*"

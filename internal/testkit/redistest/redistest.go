@@ -14,6 +14,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/podlease/podlease/internal/testkit/need"
 )
 
 // TB is the part of testing.TB that a server needs. *testing.T, *testing.B and
@@ -62,6 +64,9 @@ type Server struct {
 func Start(tb TB, options ...Option) *Server {
 	tb.Helper()
 	cfg := NewConfig(options...)
+	if test, ok := tb.(testing.TB); ok { // the benchmark is no test
+		need.Program(test, cfg.Binary, "redis-server")
+	}
 	p, err := newProcess(&cfg)
 	if err != nil {
 		tb.Fatalf("redistest: %v", err)

@@ -56,20 +56,32 @@ func BuildForwarder(tb TB) Program {
 	return build(tb, "podlease-forwarder")
 }
 
+// BuildController builds podlease-controller as it is shipped, with the version of the images in config/.
+func BuildController(tb TB) Program {
+	tb.Helper()
+	return compile(tb, "podlease-controller", []string{"CGO_ENABLED=0"}, "-ldflags=-w -X main.version=dev")
+}
+
 func build(tb TB, name string) Program {
 	tb.Helper()
-	source := WatchSource(tb)
 	if dir := os.Getenv(programsVariable); dir != "" {
+		WatchSource(tb)
 		return Program(filepath.Join(dir, name))
 	}
+	return compile(tb, name, nil, "-race="+strconv.FormatBool(testsDetectRaces()))
+}
+
+func compile(tb TB, name string, env []string, flag string) Program {
+	tb.Helper()
 	dir, err := os.MkdirTemp("", "sidecartest-")
 	if err != nil {
 		tb.Fatalf("sidecartest: %v", err)
 	}
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
 	program := filepath.Join(dir, name)
-	build := exec.CommandContext(context.Background(), "go", "build", "-C", source,
-		"-race="+strconv.FormatBool(testsDetectRaces()), "-o", program, "./cmd/"+name)
+	build := exec.CommandContext(context.Background(), "go", "build", "-C", WatchSource(tb),
+		flag, "-o", program, "./cmd/"+name)
+	build.Env = append(os.Environ(), env...)
 	if out, err := build.CombinedOutput(); err != nil {
 		tb.Fatalf("sidecartest: build %s: %v\n%s", name, err, out)
 	}

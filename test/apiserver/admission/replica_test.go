@@ -14,8 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -93,20 +91,6 @@ func (s *fakeService) dial() net.Conn {
 		}
 	}
 	return nil
-}
-
-// redirect replaces the Service in a webhook configuration by the fakeService.
-func (s *fakeService) redirect(o *unstructured.Unstructured) {
-	list, _, _ := unstructured.NestedSlice(o.Object, "webhooks")
-	for _, w := range list {
-		config := w.(map[string]any)["clientConfig"].(map[string]any)
-		path := config["service"].(map[string]any)["path"].(string)
-		delete(config, "service")
-		config["url"] = fmt.Sprintf("https://localhost:%d%s", s.listener.Addr().(*net.TCPAddr).Port, path)
-	}
-	if list != nil {
-		Expect(unstructured.SetNestedSlice(o.Object, list, "webhooks")).To(Succeed())
-	}
 }
 
 // replica is a controller process.

@@ -103,12 +103,8 @@ func (s singleton) finishRollout() {
 // run runs kubectl, helm or helm4 in the workload's namespace, and returns all that it printed.
 func (s singleton) run(program string, args ...string) string {
 	GinkgoHelper()
-	bin, err := controlplane.Binaries()
-	Expect(err).NotTo(HaveOccurred())
-	kubeconfig := sidecartest.File(GinkgoTB(), server.Kubeconfig("token: "+server.AdminConfig().BearerToken))
-	if path, err := exec.LookPath(filepath.Join(bin, program)); err == nil {
-		program = path // otherwise, it must be in $PATH
-	}
+	kubeconfig := sidecartest.File(GinkgoTB(), server.AdminKubeconfig())
+	program = controlplane.Tool(GinkgoTB(), program)
 	cmd := exec.CommandContext(s.ctx, program, append(args, "--namespace", s.namespace)...)
 	cmd.Env = []string{"KUBECONFIG=" + kubeconfig, "HOME=" + filepath.Dir(kubeconfig)}
 	out, err := cmd.CombinedOutput()

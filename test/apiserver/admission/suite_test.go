@@ -6,9 +6,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,10 +16,8 @@ import (
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/testkit/controlplane"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
@@ -34,7 +31,7 @@ import (
 // timeout limits each wait. It is long, because the machine may be overloaded.
 const timeout = 60 * time.Second
 
-const system = "podlease-system"
+const system = controlplane.System
 
 var (
 	server *controlplane.Server
@@ -48,6 +45,7 @@ var (
 )
 
 func TestAdmission(t *testing.T) {
+	controlplane.Need(t)
 	suite.Run(t, "Admission by a real API server", 2)
 }
 
@@ -63,7 +61,7 @@ var _ = BeforeSuite(func(ctx SpecContext) {
 	objects, err = client.New(server.AdminConfig(), client.Options{})
 	Expect(err).NotTo(HaveOccurred())
 	service = newFakeService()
-	program = build(ctx)
+	program = build()
 	install(ctx)
 	Expect(objects.Create(ctx, &corev1.Secret{
 		ObjectMeta: in(system, "redis"), Data: map[string][]byte{"password": []byte("secret")},
@@ -88,73 +86,36 @@ var _ = ReportAfterEach(func(r SpecReport) {
 })
 
 // build builds the controller. If $PODLEASE_CONTROLLER is the path of a program, it returns that.
-func build(ctx context.Context) string {
+func build() string {
 	GinkgoHelper()
 	if path := os.Getenv("PODLEASE_CONTROLLER"); path != "" {
 		return path
 	}
-	out := filepath.Join(GinkgoT().TempDir(), "podlease-controller")
-	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-X main.version=dev", // the tag of the images in config/
-		"-o", out, filepath.Join(sidecartest.WatchSource(GinkgoTB()), "cmd", "podlease-controller"))
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	text, err := cmd.CombinedOutput()
-	Expect(err).NotTo(HaveOccurred(), string(text))
-	return out
+	return string(sidecartest.BuildController(GinkgoTB()))
 }
 
 // install applies config/, except for the Pods. The webhooks point to the fakeService.
 func install(ctx context.Context) {
 	GinkgoHelper()
-	newNamespace(ctx, system, nil)
-	for _, dir := range []string{"rbac", "policy", "webhook"} {
-		files, err := filepath.Glob(filepath.Join("..", "..", "..", "config", dir, "*.yaml"))
-		Expect(err).NotTo(HaveOccurred())
-		Expect(files).NotTo(BeEmpty())
-		for _, file := range files {
-			if filepath.Base(file) != "kustomization.yaml" {
-				apply(ctx, file)
-			}
-		}
-	}
-}
-
-func apply(ctx context.Context, file string) {
-	GinkgoHelper()
-	raw, err := os.ReadFile(file)
-	Expect(err).NotTo(HaveOccurred())
-	o := &unstructured.Unstructured{}
 	// These tests use more quorums with a Secret. The chart would add their names here.
-	raw = bytes.ReplaceAll(raw, []byte(`["podlease-default"]`),
-		[]byte(`["podlease-default","podlease-own","podlease-copied","podlease-payments"]`))
-	raw = bytes.ReplaceAll(raw, []byte(`["podlease-webhook",`), []byte(`["podlease-webhook","own-webhook","redis",`))
-	Expect(yaml.Unmarshal(raw, &o.Object)).To(Succeed(), file)
-	service.redirect(o)
-	Expect(objects.Create(ctx, o)).To(Succeed(), file)
+	Expect(server.Install(ctx, service.listener.Addr().(*net.TCPAddr).Port,
+		`["podlease-default"]`, `["podlease-default","podlease-own","podlease-copied","podlease-payments"]`,
+		`["podlease-webhook",`, `["podlease-webhook","own-webhook","redis",`)).To(Succeed())
 }
 
 // controllerConfig returns a file with the shipped configuration, for a webhook on localhost.
 // replace contains pairs of an old and a new text.
 func controllerConfig(replace ...string) string {
 	GinkgoHelper()
-	raw, err := os.ReadFile("../../../config/controller/controller_config_map.yaml")
+	text, err := controlplane.ControllerConfig(redisNode(0), redisNode(1), redisNode(2))
 	Expect(err).NotTo(HaveOccurred())
-	var m corev1.ConfigMap
-	Expect(yaml.Unmarshal(raw, &m)).To(Succeed())
-	text := strings.ReplaceAll(m.Data["config.yaml"], "podlease-webhook.podlease-system.svc", "localhost")
 	text = strings.Replace(text, "quorums:\n", `quorums:
   open: {nodes: ["redis:6379"], copySecret: true}
   own: {nodes: ["redis:6379"], copySecret: false}
   copied: {nodes: ["redis:6379"], copySecret: true, secretName: redis}
   payments: {nodes: ["redis:6379"], copySecret: true, secretName: redis, namespaces: {matchLabels: {team: payments}}}
 `, 1)
-	for n := range 3 {
-		text = strings.Replace(text, chartNode(n), redisNode(n), 1)
-	}
 	return sidecartest.File(GinkgoTB(), strings.NewReplacer(replace...).Replace(text))
-}
-
-func chartNode(n int) string {
-	return fmt.Sprintf("podlease-redis-default-%d.podlease-redis-default.podlease-system.svc:6379", n)
 }
 
 // redisNode returns an address where no server listens. The tests in test/redis/tenants have running

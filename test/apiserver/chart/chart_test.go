@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/testkit/controlplane"
+	"github.com/podlease/podlease/internal/testkit/need"
 )
 
 var update = flag.Bool("update", false, "write config/ and the schema of the values")
@@ -35,16 +36,13 @@ func program(t *testing.T, name string) string {
 	if path := os.Getenv(strings.ToUpper(name)); path != "" {
 		return path
 	}
-	if dir, err := controlplane.Binaries(); err == nil {
-		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-			return filepath.Join(dir, name)
-		}
+	switch name {
+	case "helm", "helm4", "kubectl":
+		return controlplane.Tool(t, name)
+	case "promtool":
+		return need.Program(t, name, "prometheus")
 	}
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Fatalf("%v: install it, or set %s", err, strings.ToUpper(name))
-	}
-	return path
+	return need.Program(t, name, name)
 }
 
 // run runs a tool. The error contains the tool's error output.

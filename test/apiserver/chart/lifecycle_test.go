@@ -35,13 +35,14 @@ func TestLifeOfARelease(t *testing.T) {
 // newInstallation starts an API server without podlease.
 func newInstallation(t *testing.T, helm string) installation {
 	t.Helper()
+	controlplane.Need(t)
 	server, err := controlplane.Start(t.Context())
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { _ = server.Close() })
 	admin, err := server.Admin()
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	put(t, kubeconfig, server.Kubeconfig("token: "+server.AdminConfig().BearerToken))
+	put(t, kubeconfig, server.AdminKubeconfig())
 	return installation{admin: admin, kubeconfig: kubeconfig, helmTool: helm}.in(t)
 }
 

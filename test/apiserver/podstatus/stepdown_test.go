@@ -18,7 +18,7 @@ import (
 var _ = It("podlease step-down moves the role to the Pod of --to, and keeps it without a standby",
 	func(ctx SpecContext) {
 		tool := sidecartest.BuildTool(GinkgoTB())
-		config := sidecartest.File(GinkgoTB(), server.Kubeconfig("token: "+server.AdminConfig().BearerToken))
+		config := sidecartest.File(GinkgoTB(), server.AdminKubeconfig())
 		w := newWorkload(ctx, "--ttl=30s", "--stop-budget=0s")
 		pods, first := admin.CoreV1().Pods(w.name), w.active(ctx)
 		annotate := func(pod, key, value string) {

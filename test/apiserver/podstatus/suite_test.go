@@ -33,6 +33,7 @@ var (
 )
 
 func TestPodStatus(t *testing.T) {
+	controlplane.Need(t)
 	suite.Run(t, "Publishing on the Pod", 2)
 }
 

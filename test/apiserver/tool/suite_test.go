@@ -32,13 +32,15 @@ import (
 const timeout = time.Minute
 
 var (
-	server  *controlplane.Server
-	admin   *kubernetes.Clientset
-	tool    sidecartest.Program
-	address string // of the front
+	server     *controlplane.Server
+	adminToken string
+	admin      *kubernetes.Clientset
+	tool       sidecartest.Program
+	address    string // of the front
 )
 
 func TestTool(t *testing.T) {
+	controlplane.Need(t)
 	suite.Run(t, "Tool in a cluster", 2)
 }
 
@@ -48,6 +50,8 @@ var _ = BeforeSuite(func(ctx SpecContext) {
 	server, err = controlplane.Start(ctx)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(server.Close)
+	adminToken, err = server.AdminToken(ctx)
+	Expect(err).NotTo(HaveOccurred())
 	admin, err = server.Admin()
 	Expect(err).NotTo(HaveOccurred())
 	transport, err := rest.TransportFor(rest.AnonymousClientConfig(server.AdminConfig()))
@@ -93,7 +97,7 @@ type result struct {
 // podlease runs the tool as an administrator whose context has the namespace default.
 func podlease(ctx context.Context, args ...string) result {
 	GinkgoHelper()
-	return podleaseAs(ctx, server.AdminConfig().BearerToken, "default", args...)
+	return podleaseAs(ctx, adminToken, "default", args...)
 }
 
 // podleaseAs runs the tool with nothing but a kubeconfig that has the token and the namespace.

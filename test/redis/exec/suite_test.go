@@ -17,6 +17,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/child"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/internal/testkit/suite"
@@ -34,6 +35,8 @@ var (
 var programs = flag.String("exec.programs", "", "test the programs in this folder instead of building them")
 
 func TestExec(t *testing.T) {
+	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, "python3", "python3")
 	suite.Run(t, "Exec", 5)
 }
 

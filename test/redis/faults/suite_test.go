@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -32,6 +33,7 @@ var (
 var program, execProgram, forwarderProgram, toolProgram sidecartest.Program
 
 func TestFaults(t *testing.T) {
+	need.Program(t, "redis-server", "redis-server")
 	RegisterFailHandler(Fail)
 	RunSpecs(t, "Faults", Label("faults"))
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/testkit/child"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -26,9 +27,7 @@ var _ = Describe("The nginx example", func() {
 	var config, stopSignal string
 
 	BeforeEach(func() {
-		if _, err := exec.LookPath("nginx"); err != nil {
-			Skip("nginx is not installed")
-		}
+		need.Program(GinkgoTB(), "nginx", "nginx")
 		manifest, err := os.ReadFile("../../../examples/nginx/manifest.yaml")
 		Expect(err).NotTo(HaveOccurred())
 		objects := strings.Split(string(manifest), "\n---\n")

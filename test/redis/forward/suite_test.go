@@ -11,6 +11,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/forwardtest"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/internal/testkit/suite"
@@ -33,6 +34,8 @@ var (
 )
 
 func TestForward(t *testing.T) {
+	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, "python3", "python3")
 	suite.Run(t, "Forward", 4)
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/internal/testkit/suite"
@@ -24,6 +25,7 @@ var (
 )
 
 func TestIntegration(t *testing.T) {
+	need.Program(t, "redis-server", "redis-server")
 	suite.Run(t, "Integration", 3)
 }
 

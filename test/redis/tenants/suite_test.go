@@ -22,6 +22,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/redisusers"
 	"github.com/podlease/podlease/internal/controller/tenants"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/internal/testkit/suite"
@@ -33,6 +34,7 @@ import (
 var sidecarProgram, tool sidecartest.Program
 
 func TestTenants(t *testing.T) {
+	need.Program(t, "redis-server", "redis-server")
 	suite.Run(t, "Tenants of one quorum", 2)
 }
 

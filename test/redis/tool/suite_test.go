@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/internal/testkit/suite"
@@ -19,6 +20,7 @@ import (
 var sidecarProgram, tool sidecartest.Program
 
 func TestTool(t *testing.T) {
+	need.Program(t, "redis-server", "redis-server")
 	suite.Run(t, "Tool", 2)
 }
 
