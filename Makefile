@@ -17,9 +17,9 @@ ACTIONLINT := $(BIN)/actionlint
 GOVULNCHECK := $(BIN)/govulncheck
 RELEASE_TOOLS := $(BIN)/crane $(BIN)/krew
 PROGRAMS := $(notdir $(wildcard cmd/*))
-# All Go modules of the repository, except those of the tools.
-MODULES := . $(patsubst %/go.mod,%,$(filter-out hack/tools/go.mod,$(wildcard */*/go.mod)))
 TOOL_MODULES := hack/tools hack/tools/chart hack/tools/release
+# All other Go modules of the repository.
+MODULES := . $(filter-out $(TOOL_MODULES),$(patsubst %/go.mod,%,$(shell find examples hack test -name go.mod)))
 FUZZFOR ?= 1m
 SIMFOR ?= 1h
 SIMFIRST ?= $(shell date +%s)
@@ -30,7 +30,7 @@ PODS ?= 50000
 INJECTED ?= 5000
 # The fault specs mostly wait, so two cores can run three at once.
 FAULTS := go run github.com/onsi/ginkgo/v2/ginkgo --procs 3 --no-color --timeout 24h
-GOTESTSUM_FLAGS ?= --format pkgname --hide-summary skipped
+GOTESTSUM_FLAGS ?= --format pkgname
 
 ##@ Use
 
@@ -59,7 +59,7 @@ $(BIN)/podlease:
 	@$(MAKE) --no-print-directory build PROGRAMS=podlease
 
 .PHONY: install
-install: ## Build podlease, and install it in the current context (not a local cluster: REGISTRY=HOST/PATH; values: HELMFLAGS)
+install: ## Build podlease, and install its Helm chart in the current context (not a local cluster: REGISTRY=HOST/PATH; values: HELMFLAGS)
 	@hack/install $(HELMFLAGS)
 
 .PHONY: demo
@@ -72,13 +72,25 @@ demo-kubernetes: ## Count failed connections in hand-overs, on $KUBECONFIG, kind
 
 ##@ Test
 
+.PHONY: linux
+linux:
+	@[[ $$(uname -s) == Linux ]] || { echo "the tests need Linux, not $$(uname -s): run them in a container or a VM" >&2; exit 2; }
+
 .PHONY: test
-test: $(GOTESTSUM) ## Run the unit tests, the simulation, and the tests on real Redis
-	@hack/packages redis-server:redis-server gcc:gcc
+test: linux $(GOTESTSUM) ## Run the unit tests of every program, the simulation, and the tests on real Redis
+	@hack/packages redis-server:redis-server gcc:gcc python3:python3
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test all
+	@printf '\nLeft out (test/README.md has all suites):\n'; printf '  %-19s %s\n' \
+	  'make envtest' 'the core on envtest and Redis containers, and the rest of test/apiserver' \
+	  'make test-chart' 'the Helm chart' \
+	  'make faults sim' 'faults of real processes; more seeds, and mutants' \
+	  'make test-upgrade' 'the releases beside this code' \
+	  'make test-interop' 'other Redlock clients and languages' \
+	  'make e2e' 'a real cluster (needs root)' \
+	  'make test-slow' 'the rest of test/cluster, and all other slow checks (needs root and hours)'
 
 .PHONY: test-unit
-test-unit: $(GOTESTSUM) ## Run the unit tests and the tests in virtual time
+test-unit: linux $(GOTESTSUM) ## Run the unit tests and the tests in virtual time
 	@hack/packages gcc:gcc
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test unit
 
@@ -91,7 +103,7 @@ test-slow: ## Run the checks that the gate leaves out, for hours (as root, with 
 	.ci/slow $(STEPS)
 
 .PHONY: test-integration
-test-integration: $(GOTESTSUM) ## Run the tests on real Redis
+test-integration: linux $(GOTESTSUM) ## Run the tests on real Redis
 	@hack/packages redis-server:redis-server gcc:gcc python3:python3
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test integration
 
@@ -106,9 +118,9 @@ test-servers: ## Run the tests of the nodes on the newest Redis and Valkey of co
 	hack/test-servers
 
 .PHONY: envtest
-envtest: $(GOTESTSUM) ## Run the tests on a real API server (without micromamba, the first run may build it)
+envtest: linux $(GOTESTSUM) ## Run the tests on envtest and Redis containers (needs Docker or root)
 	@hack/packages redis-server:redis-server gcc:gcc
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test envtest
+	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test envtest
 
 .PHONY: test-chart
 test-chart: $(GOTESTSUM) $(HELM_UNITTEST) $(HELM_DOCS) ## Test the Helm chart, its Redis nodes, its README and config/
@@ -232,7 +244,7 @@ image-%: build/image
 	for program in $(call programs_of,$*); do \
 	  CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) go build -buildvcs=false -trimpath \
 	    -ldflags "-s -w -X main.version=$(VERSION) -X github.com/podlease/podlease/internal/base/build.commit=$(COMMIT)" \
-	    -o build/$(ARCH)/$$program ./$(if $(filter sample-app,$*),test/app,cmd/$$program); \
+	    -o build/$(ARCH)/$$program ./$(if $(filter sample-app,$*),test/app,cmd/$$program) || exit 1; \
 	done
 	build/image $(patsubst %,--binary build/$(ARCH)/%,$(call programs_of,$*)) --arch $(ARCH) --version $(VERSION) \
 	  --name $(IMAGE_REPOSITORY)/$*:$(VERSION) --out $(IMAGES)/$(*:podlease-%=%).tar

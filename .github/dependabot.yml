@@ -1,7 +1,8 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: ["/", "/hack/tools", "/hack/tools/*", "/hack/image", "/test/bench", "/test/interop", "/test/upgrade", "/examples/fencing"]
+    directories: ["/", "/hack/tools", "/hack/tools/*", "/hack/image", "/test/bench", "/test/interop", "/test/upgrade",
+      "/test/apiserver/core", "/test/cluster/gitops/policies", "/examples/fencing"]
     schedule: {interval: weekly}
     groups:
       kubernetes: {patterns: ["k8s.io/*", "sigs.k8s.io/*"]}

@@ -86,12 +86,23 @@ func newBackend(cfg redistest.Config) (*containerBackend, redistest.Config, erro
 	if b.image, err = image(ctx, b.docker); err != nil {
 		return nil, cfg, errors.Join(err, docker.Close())
 	}
-	if b.port, err = child.FreePort(); err != nil {
+	if b.port, err = portOf(cfg); err != nil {
 		return nil, cfg, errors.Join(err, docker.Close())
 	}
 	cfg.Addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port))
 	b.config, err = cfg.File("0.0.0.0", port, "/data")
 	return b, cfg, err
+}
+
+// At publishes the server at this address of the loopback interface, for clients that start first.
+func At(addr string) redistest.Option { return func(c *redistest.Config) { c.Addr = addr } }
+
+func portOf(cfg redistest.Config) (int, error) {
+	if cfg.Addr == "" {
+		return child.FreePort()
+	}
+	addr, err := netip.ParseAddrPort(cfg.Addr)
+	return int(addr.Port()), err
 }
 
 // Start implements redistest.Backend.

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// publicImage is used if the daemon has it or can pull it.
-	publicImage = "redis:7-alpine"
-	// localImage is built from this machine's redis-server otherwise.
+	// localImage is built from this machine's redis-server, so the tests need no registry.
 	localImage = "podlease-test/redis:local"
+	// publicImage is used if the daemon has it, or if this machine has no redis-server.
+	publicImage = "redis:7-alpine"
 	// pullTimeout bounds the pull. An unreachable registry answers soon, or never.
 	pullTimeout = time.Minute
 )
@@ -32,14 +32,11 @@ func image(ctx context.Context, docker *client.Client) (string, error) {
 			return name, nil
 		}
 	}
-	pullErr := pullImage(ctx, docker)
-	if pullErr == nil {
-		return publicImage, nil
+	program, err := exec.LookPath("redis-server")
+	if err != nil {
+		return publicImage, pullImage(ctx, docker)
 	}
-	if err := buildImage(ctx, docker); err != nil {
-		return "", fmt.Errorf("get image %s: pull: %w: build: %w", publicImage, pullErr, err)
-	}
-	return localImage, nil
+	return localImage, buildImage(ctx, docker, program)
 }
 
 func pullImage(ctx context.Context, docker *client.Client) error {
@@ -54,11 +51,7 @@ func pullImage(ctx context.Context, docker *client.Client) error {
 }
 
 // buildImage imports redis-server with its libraries as an image.
-func buildImage(ctx context.Context, docker *client.Client) error {
-	program, err := exec.LookPath("redis-server")
-	if err != nil {
-		return err
-	}
+func buildImage(ctx context.Context, docker *client.Client, program string) error {
 	root, err := packProgram(ctx, program)
 	if err != nil {
 		return err
