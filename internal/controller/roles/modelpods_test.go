@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 	"github.com/podlease/podlease/internal/pod/probe"
@@ -27,6 +28,7 @@ type modelPod struct {
 
 	probes, pending []probe.PodProbe // all that the sidecar knows, and those not passed in this term
 	stepDown        string
+	failedStart     bool // its last command has failed early, so the sidecar contends last
 	restsUntil      time.Time
 	lostAt          time.Time // the start of the last fault that cost the Pod its lease
 }
@@ -126,6 +128,7 @@ func (c *cluster) end(p *modelPod, k *modelContainer, code int32) {
 	k.status.RestartCount++
 	if k == p.containers[0] {
 		c.endedBesideOld = c.endedBesideOld || !c.old(p) && len(c.that(c.old)) > 0
+		p.failedStart = code != 0 && c.now.Sub(p.commandSince) < worksAfter
 		if p.commandSince = (time.Time{}); p == c.holder {
 			c.endTerm(0)
 		}
@@ -200,6 +203,7 @@ func (c *cluster) runSidecars() {
 	}
 	if p := c.holder; p != nil && p.reachable() {
 		c.pass(p, func(e probe.PodProbe) bool { return e.URL != "" && c.answers(p) })
+		p.failedStart = p.failedStart && c.now.Sub(p.commandSince) < worksAfter
 		reason := annotations.AppReady
 		switch {
 		case len(p.probes) == 0:
@@ -213,6 +217,9 @@ func (c *cluster) runSidecars() {
 
 func (p *modelPod) priority() int {
 	limit, _ := strconv.Atoi(p.Annotations[annotations.PriorityLimit])
+	if p.failedStart {
+		return min(limit, timing.LowestPriority)
+	}
 	return limit
 }
 

@@ -48,6 +48,8 @@ type plan struct {
 	interrupted map[types.UID]string      // the event about a new interruption
 	relieve     map[types.UID]string      // the name of the holder that a standby relieves
 	move        *move                     // nil if no Pod must step down
+	// floor is a priority below which all lowered Pods must rank.
+	floor int
 	// uncordoned are the Pods whose request to leave a cordoned node no longer applies.
 	uncordoned []types.UID
 	// requeueAfter is the time until the plan can change without an event. Zero means never.

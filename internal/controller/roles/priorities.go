@@ -20,8 +20,7 @@ var lowered = map[string]int{
 
 // priorityChanges returns the annotations that must change on each Pod. A Pod with a reason gets a
 // limit, and the user's priority stays as it is.
-func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]string) map[types.UID]map[string]any {
-	floor := 0
+func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]string, floor int) map[types.UID]map[string]any {
 	for _, pod := range pods {
 		if !podview.Finished(pod) {
 			floor = min(floor, ownPriority(pod))

@@ -67,7 +67,7 @@ func TestUsersPrioritySurvivesTheControllersDecisions(t *testing.T) {
 		pod.Spec.InitContainers[0].Args = []string{"--priority=" + c.flag}
 		for round := range 2 { // the second round changes nothing
 			pods := cached(t, pod, podNamed("b", having(c.other)))
-			applyTo(pod, priorityChanges(pods, map[types.UID]string{pod.UID: c.reason})[pod.UID])
+			applyTo(pod, priorityChanges(pods, map[types.UID]string{pod.UID: c.reason}, 0)[pod.UID])
 			if !maps.Equal(pod.Annotations, want.Annotations) {
 				t.Errorf("%s, round %d: %v, want %v", name, round, pod.Annotations, want.Annotations)
 			}

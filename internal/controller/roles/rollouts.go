@@ -81,6 +81,9 @@ func (p *planner) planUpdate(u update) {
 		if state == commandNotTried {
 			p.lowerAll(u.current, commandNotTried)
 			delete(p.lower, target.UID)
+			if target.app.ended != nil && !target.active { // after a failed start, a sidecar takes the lowest priority
+				p.floor = timing.LowestPriority
+			}
 		}
 		if mustMove && !u.outOfRepeats() {
 			p.handOver(u, *target)

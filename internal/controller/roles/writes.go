@@ -48,7 +48,7 @@ func (w write) whole() change {
 func (s situation) writes() []write {
 	priorities := map[types.UID]map[string]any{}
 	if s.planned {
-		priorities = priorityChanges(s.pods, s.plan.lower)
+		priorities = priorityChanges(s.pods, s.plan.lower, s.plan.floor)
 	}
 	var standbys, active []write
 	for _, pod := range s.pods {

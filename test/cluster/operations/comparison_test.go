@@ -91,7 +91,7 @@ func (in incident) hangsForGood() bool { return in.Fault == hang && !in.Liveness
 func (in incident) allows(alone outcome) outcome {
 	worst := alone
 	worst.recovery += probeJitter
-	worst.failed += max(int(probeJitter.Seconds())*usualRate, alone.requests/5)
+	worst.failed += max(int(probeJitter.Seconds())*usualRate, alone.requests/10)
 	longer := func(d time.Duration) {
 		worst.recovery, worst.failed = worst.recovery+d, worst.failed+int(d.Seconds())*usualRate
 	}
