@@ -1,6 +1,10 @@
 package candidate
 
-import "time"
+import (
+	"time"
+
+	end "github.com/podlease/podlease/internal/lease/cause"
+)
 
 // Ending says how a term ends. The sidecar, podlease exec and the forwarder follow only this value.
 // This file derives it from the hooks' orders and from the flags.
@@ -15,6 +19,8 @@ type Ending struct {
 	Grace time.Duration
 	// Deletion says how sure the candidate is that its Pod is being deleted.
 	Deletion Deletion
+	// Cause says why the last term has ended, such as "step-down". It is empty while a term lasts.
+	Cause end.Cause
 }
 
 // Deleted reports whether the Pod may be being deleted. Each wait that keeps two Pods from acting
@@ -42,7 +48,7 @@ type deletion struct {
 
 // Ending returns how the term ends, as of the last step.
 func (m *StateMachine) Ending() Ending {
-	e := Ending{Planned: m.finishes(Command) || m.finishes(Forwarder), Grace: m.settings.Grace}
+	e := Ending{Planned: m.finishes(Command) || m.finishes(Forwarder), Grace: m.settings.Grace, Cause: m.term.cause}
 	if e.Planned {
 		e.FinishFor = m.term.finishBy - m.now
 	}

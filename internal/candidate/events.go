@@ -3,6 +3,8 @@ package candidate
 import (
 	"cmp"
 	"time"
+
+	end "github.com/podlease/podlease/internal/lease/cause"
 )
 
 // EventKind says what happened.
@@ -29,10 +31,11 @@ const (
 	Shutdown                           // release the lease and end
 	Acquired                           // the candidate acquired the lease; Event.Token
 	ContendingEnded                    // the candidate no longer contends, because of StopContending or of Event.Reason
-	LeaseLost                          // the lease is lost; Event.Reason
+	LeaseLost                          // the lease is lost; Event.Reason, Event.Cause
 	Done                               // the effect Event.Job has ended; Event.Token, Event.Failed
 	Observed                           // the current Event.Workload, Event.Stopped and Event.OtherHolder
 	ActorSeen                          // Event.Acts has changed for Event.Actor
+	Explained                          // the next order that ends this term has Event.Cause
 )
 
 // Event is one thing that happened. Only the fields that its kind names are set.
@@ -49,6 +52,7 @@ type Event struct {
 	Actor       Actor
 	Acts        bool
 	Reason      string
+	Cause       end.Cause
 	Ran         bool   // ContendingEnded: the run of scheduled work has succeeded, so the candidate stops contending
 	Workload    Status // why the workload cannot act; zero if it can
 	Stopped     bool   // a check that began after the end of the term and after Shutdown found that the workload stopped
@@ -87,6 +91,7 @@ type Effect struct {
 	Priority int
 	Token    uint64
 	Reason   string
+	Cause    end.Cause
 	Took     time.Duration
 	Orders   Orders
 }
@@ -121,7 +126,9 @@ func (m *StateMachine) record(e Event) {
 			m.lossReason, m.retryAt = e.Reason, m.now+m.settings.Retry
 		}
 	case LeaseLost:
-		m.onLost(e.Reason)
+		m.onLost(e.Reason, e.Cause)
+	case Explained:
+		m.term.explained = e.Cause
 	case Done:
 		m.onDone(e)
 	case HookRan:
@@ -143,13 +150,13 @@ func (m *StateMachine) record(e Event) {
 
 // onLost records that the lease is lost. It reports Lost if the workload still needed the lease,
 // and otherwise Released.
-func (m *StateMachine) onLost(reason string) {
+func (m *StateMachine) onLost(reason string, why end.Cause) {
 	kind := Released
 	if m.inTerm() || m.Ending().Planned || m.acts[Work] || m.Unstopped() {
-		kind = Lost
+		kind, m.term.cause = Lost, why // also after a planned end, because the loss cuts the grace period short
 	}
 	m.lossReason, m.term.lost = reason, true
-	m.emit(Effect{Kind: kind, Token: m.term.fencingToken, Reason: reason})
+	m.emit(Effect{Kind: kind, Token: m.term.fencingToken, Reason: reason, Cause: m.term.cause})
 	if m.inTerm() {
 		m.become(Stopping, causeLost)
 	}
@@ -220,6 +227,9 @@ func (m *StateMachine) recordOrder(e Event) {
 	case CommandEnded:
 		if m.phase == Active && !e.Failed { // a forwarder may still have the command's last replies
 			m.planEnd()
+		}
+		if e.Failed {
+			m.term.explained = end.AppFailed
 		}
 		m.stepDown(causeCommand, m.countRun(e.Failed))
 		m.term.reportedStopped = m.term.reportedStopped || !e.OthersRun

@@ -3,8 +3,8 @@
 //
 // The comments cite the rules in docs/architecture.md by their numbers. statemachine.go has the
 // phases and the transitions, events.go records what happened, actors.go says what a release waits
-// for, ending.go says how a term ends, restart.go says when a restart replaces the release, and
-// state.go says why a candidate is not active.
+// for, ending.go says how a term ends and cause.go why, restart.go says when a restart replaces the
+// release, and state.go says why a candidate is not active.
 package candidate
 
 import (
@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	end "github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/lease/timing"
 )
 
@@ -160,6 +161,8 @@ type term struct {
 	tokenKnown      bool
 	tokenBy         time.Duration // without a fencing token at this time, the term ends
 	lost            bool
+	cause           end.Cause
+	explained       end.Cause     // what the caller has said about its next order
 	endedAt         time.Duration // when the candidate stopped being active
 	finishBy        time.Duration // the end of the grace period; 0 unless the end was planned
 	budgetFrom      time.Duration // when the stop budget begins: at endedAt, or when a command may finish no longer
@@ -337,6 +340,7 @@ func (m *StateMachine) become(to Phase, why cause) bool {
 	if m.phase == Active && slices.Contains(plannedCauses, why) {
 		m.planEnd()
 	}
+	m.noteCause(to, why)
 	m.phase = to
 	m.enter(why)
 	return true
@@ -366,7 +370,7 @@ func (m *StateMachine) enter(why cause) {
 	case Releasing:
 		m.start(Release, answerLimit)
 		if why == causeStopped && m.term.tokenKnown && !m.term.lost {
-			m.emit(Effect{Kind: Released, Token: m.term.fencingToken})
+			m.emit(Effect{Kind: Released, Token: m.term.fencingToken, Cause: m.term.cause})
 		}
 	case Closed:
 		if why == causeRunning {

@@ -89,6 +89,9 @@ func (c *Candidate) Health() Health {
 // Nodes describes each node, in the configured order.
 func (c *Candidate) Nodes() []NodeState { return c.contender.Nodes() }
 
+// SinceRelease is [redlock.Contender.SinceRelease] for this candidate.
+func (c *Candidate) SinceRelease() time.Duration { return c.contender.SinceRelease() }
+
 // Stats returns the counters since the start.
 func (c *Candidate) Stats() Stats {
 	c.mu.Lock()

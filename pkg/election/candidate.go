@@ -12,6 +12,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -322,7 +323,7 @@ func (c *Candidate) apply(e candidate.Event) Leadership {
 	c.seeActors(now)
 	c.effects = append(c.effects, c.stateMachine.Step(now, e)...)
 	if remaining == 0 && c.stateMachine.Holding() {
-		lost := candidate.Event{Kind: candidate.LeaseLost, Reason: fmt.Sprint(c.lease.Err())}
+		lost := candidate.Event{Kind: candidate.LeaseLost, Reason: fmt.Sprint(c.lease.Err()), Cause: c.causeOfLoss(now)}
 		c.effects = append(c.effects, c.stateMachine.Step(now, lost)...)
 	}
 	l := c.leadership(at, remaining)
@@ -337,4 +338,15 @@ func (c *Candidate) apply(e candidate.Event) Leadership {
 		}
 	}
 	return l
+}
+
+// causeOfLoss says why the lease has just ended. It needs the mutex.
+func (c *Candidate) causeOfLoss(now time.Duration) cause.Cause {
+	switch {
+	case errors.Is(c.lease.Err(), redlock.ErrSecondHolder):
+		return cause.SecondHolder
+	case now-c.watch.lastLoop >= 2*c.opt.RenewInterval: // a shorter stall costs no lease (rule 19)
+		return cause.Freeze
+	}
+	return cause.RedisQuorum
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/lease/cause"
 )
 
 // RefusedError means that the candidate cannot follow an order in its current state.
@@ -42,6 +43,12 @@ func (c *Candidate) StepDown(rest time.Duration) error {
 // Config.GracePeriod. It does not shorten an end that has already begun.
 func (c *Candidate) Abdicate(rest time.Duration) error {
 	return c.order(candidate.Event{Kind: candidate.StepDownOnFailure, Rest: rest})
+}
+
+// Explain names the cause for the next order that ends the current term. It changes only what events
+// and logs say.
+func (c *Candidate) Explain(why cause.Cause) {
+	c.step(candidate.Event{Kind: candidate.Explained, Cause: why})
 }
 
 // Pause ends the current term as StepDown does. The candidate does not contend until Resume.

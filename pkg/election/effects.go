@@ -56,10 +56,11 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 		c.tasks.Go(func() { c.renew(lockCtx, lease) })
 	case candidate.LetExpire:
 		c.leaveLock()
-		logging.Warn(c.cfg.Log, "lease not released: the workload still runs, so the lease stays until it expires")
+		logging.Warn(c.cfg.Log, "lease not released: the workload still runs, so the lease stays until it expires",
+			"cause", string(c.Ending().Cause))
 	case candidate.Restart:
 		c.leaveLock()
-		c.restart = fmt.Errorf("%w: %s", ErrRestart, e.Reason)
+		c.restart = fmt.Errorf("%w: %s (cause: %s)", ErrRestart, e.Reason, c.Ending().Cause)
 	case candidate.KeepOrders:
 		if keep := c.cfg.Restart.Keep; keep != nil {
 			keep(Orders(e.Orders))
@@ -89,7 +90,7 @@ func (c *Candidate) report(e candidate.Effect) {
 		c.event(Event{LeaderElected, fmt.Sprintf("%s holds the lease on %q", c.opt.Identity, c.cfg.Lock), e.Token})
 	case candidate.Lost:
 		c.reportSecondHolder(e.Token) // first, because LeaderLost may end the process
-		c.event(Event{LeaderLost, "the lease was lost: " + e.Reason, e.Token})
+		c.endEvent(LeaderLost, "the lease was lost", e)
 	case candidate.Released:
 		c.reportSecondHolder(e.Token)
 		text := "the lease was released"
@@ -97,9 +98,9 @@ func (c *Candidate) report(e candidate.Effect) {
 			text = "the lease is left to expire: the locker is closed"
 		}
 		if e.Reason != "" {
-			text = "the lease ended before its release: " + e.Reason
+			text = "the lease ended before its release"
 		}
-		c.event(Event{LeaderReleased, text, e.Token})
+		c.endEvent(LeaderReleased, text, e)
 	case candidate.Ended:
 		if c.cfg.OnDemotion != nil {
 			c.cfg.OnDemotion(e.Took)
@@ -121,8 +122,23 @@ func (c *Candidate) reportSecondHolder(token uint64) {
 	c.event(Event{SecondHolder, err.Error(), token})
 }
 
+// endEvent reports the end of a term with its cause.
+func (c *Candidate) endEvent(kind EventKind, what string, e candidate.Effect) {
+	details := []any{"cause", string(e.Cause)}
+	if e.Reason != "" {
+		details = append(details, "reason", e.Reason)
+	}
+	text := fmt.Sprintf("%s: %s (cause: %s)", what, e.Cause.Text(), e.Cause)
+	c.send(Event{kind, text, e.Token}, e.Cause.Failed(), details)
+}
+
 func (c *Candidate) event(e Event) {
-	c.cfg.Log.Info("event", "kind", string(e.Kind), "token", e.FencingToken, "message", e.Message)
+	c.send(e, e.Kind != LeaderElected && e.Kind != RedisQuorumRegained, nil)
+}
+
+func (c *Candidate) send(e Event, failure bool, details []any) {
+	logging.WarnIf(failure, c.cfg.Log, "event",
+		append([]any{"kind", string(e.Kind), "token", e.FencingToken, "message", e.Message}, details...)...)
 	if c.cfg.OnEvent != nil {
 		c.cfg.OnEvent(e)
 	}

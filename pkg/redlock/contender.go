@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"sync/atomic"
 	"time"
 
 	"github.com/podlease/podlease/internal/lease/timing"
@@ -15,7 +16,8 @@ import (
 // lease, release it before you contend again. Otherwise no candidate can acquire the lease until
 // the keys of the lost one expire.
 type Contender struct {
-	locker *Locker
+	locker   *Locker
+	noticeAt atomic.Int64 // when the last release notice arrived, by the Locker's clock, or 0
 
 	// Guarded by the Locker's mutex.
 	stateMachine *lockStateMachine
@@ -156,6 +158,15 @@ func (c *Contender) Probe() { c.step(event{kind: eventProbe}) }
 func (c *Contender) View() (v View) {
 	c.query(func(now time.Duration) { v = c.stateMachine.view(now) })
 	return v.withDeprecated()
+}
+
+// SinceRelease returns how long ago the last notice of a release has arrived, or a negative time if none
+// has. A standby may miss notices (rule 15 of docs/architecture.md).
+func (c *Contender) SinceRelease() time.Duration {
+	if at := c.noticeAt.Load(); at != 0 {
+		return c.locker.Now() - time.Duration(at)
+	}
+	return -1
 }
 
 // Nodes describes each node, in the configured order.

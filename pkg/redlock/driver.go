@@ -302,6 +302,9 @@ func (c *Contender) followNotices() {
 			defer l.finish()
 			node.Subscribe(ctx, channel, func(n Notice) {
 				if ctx.Err() == nil {
+					if n.Message == noticeReleased {
+						c.noticeAt.Store(int64(l.Now()))
+					}
 					c.step(event{kind: eventNotice, node: i, notice: n})
 				}
 			})

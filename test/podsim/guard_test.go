@@ -103,7 +103,7 @@ func (g *guardProcess) do(e guard.Effect) {
 	case guard.End:
 		g.act("report the end", func() {
 			g.start = guard.Start{}
-			g.call(e, guard.Done, func(ctx context.Context) error { return g.client.Ended(ctx, e.Outcome) })
+			g.call(e, guard.Done, func(ctx context.Context) error { return g.client.Ended(ctx, e.Report) })
 		})
 	case guard.Exit:
 		g.act("exit", g.end)

@@ -11,3 +11,12 @@ import (
 func Warn(log logr.Logger, message string, keysAndValues ...any) {
 	slog.New(logr.ToSlogHandler(log)).Warn(message, keysAndValues...)
 }
+
+// WarnIf logs a warning after a failure, and otherwise the same line at the level info.
+func WarnIf(failed bool, log logr.Logger, message string, keysAndValues ...any) {
+	if failed {
+		Warn(log, message, keysAndValues...)
+		return
+	}
+	log.Info(message, keysAndValues...)
+}

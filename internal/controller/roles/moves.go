@@ -27,7 +27,7 @@ func (c cause) planned() bool { return c >= rollout }
 
 // prefixes begin the values of podlease.io/step-down.
 var prefixes = map[cause]string{
-	stoppedApp: annotations.StepDownFailed, failedTrial: annotations.StepDownFailed, cordon: "cordon/",
+	stoppedApp: annotations.StepDownFailed, failedTrial: annotations.StepDownFailed, cordon: annotations.StepDownCordon,
 }
 
 // move is a rule's proposal that the active Pod steps down.

@@ -55,18 +55,18 @@ const (
 	Kill                     // send SIGKILL to all processes of the command, without the keeper
 	Hold                     // make new connections of Effect.Start wait, for at most Effect.Limit
 	Record                   // record the run of scheduled work, within Effect.Limit
-	End                      // report Effect.Outcome to the candidate, within Effect.Limit
+	End                      // send Effect.Report to the candidate, within Effect.Limit
 	Exit                     // exit with Effect.Code, or because of Effect.Err
 )
 
 // Effect is one thing to do. Only the fields of its kind are set.
 type Effect struct {
-	Kind    EffectKind
-	Start   Start
-	Order   stopping.Order
-	Env     []string
-	Limit   time.Duration
-	Outcome Outcome
-	Code    int
-	Err     error
+	Kind   EffectKind
+	Start  Start
+	Order  stopping.Order
+	Env    []string
+	Limit  time.Duration
+	Report Report
+	Code   int
+	Err    error
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
@@ -157,7 +158,7 @@ func (d *driver) do(ctx context.Context, e Effect) {
 	case Record:
 		d.call(ctx, e, Done, d.Leadership.RecordRun)
 	case End:
-		d.call(ctx, e, Done, func(ctx context.Context) error { return d.Leadership.Ended(ctx, e.Outcome) })
+		d.call(ctx, e, Done, func(ctx context.Context) error { return d.Leadership.Ended(ctx, e.Report) })
 	case Exit: // Run returns
 	}
 }
@@ -189,7 +190,7 @@ func (d *driver) kill() {
 		d.refused = true
 		d.Log.Error(err, "podlease exec may not kill the command: it keeps running")
 	case !d.killed:
-		d.Log.Info("killing the command's processes")
+		logging.Warn(d.Log, "killing the command's processes")
 	}
 	d.killed = true
 }

@@ -177,11 +177,11 @@ func (s *fixture) RecordRun(context.Context) error {
 }
 
 // Ended implements guard.Leadership.
-func (s *fixture) Ended(_ context.Context, outcome guard.Outcome) error {
+func (s *fixture) Ended(_ context.Context, r guard.Report) error {
 	s.starts <- guard.Start{}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ends = append(s.ends, outcome)
+	s.ends = append(s.ends, r.Outcome)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -77,7 +78,7 @@ type Leadership interface { //nolint:interfacebloat // one method for each messa
 	RecordRun(ctx context.Context) error
 	// Ended stops the requests for permits. It confirms that no process of that start is left, so
 	// that a hand-over waits no longer.
-	Ended(ctx context.Context, outcome Outcome) error
+	Ended(ctx context.Context, r Report) error
 }
 
 // Contact is how a keeper reaches the sidecar while its guard is frozen or dead. It is zero if the
@@ -87,6 +88,13 @@ type Contact struct {
 	// Hold is set instead for a sidecar without permits. The connection must stay open exactly as long
 	// as a process of the command lives.
 	Hold syscall.Conn
+}
+
+// Report says how a start has ended. Cause is empty if the command has not run.
+type Report struct {
+	Outcome Outcome
+	Cause   cause.Cause
+	Killed  bool // a process of the command has got SIGKILL
 }
 
 // Outcome is the result of a start of the command.

@@ -135,11 +135,12 @@ func (*OwnCandidate) Stopping(context.Context, string) error { return nil }
 // RecordRun implements Leadership.
 func (o *OwnCandidate) RecordRun(ctx context.Context) error { return o.Candidate.RecordRun(ctx) }
 
-// Ended implements Leadership. After the last run of the command it does nothing, because the end
-// of Follow releases the lease.
-func (o *OwnCandidate) Ended(_ context.Context, outcome Outcome) error {
+// Ended implements Leadership. After the last run of the command it only names the cause, because the
+// end of Follow releases the lease.
+func (o *OwnCandidate) Ended(_ context.Context, r Report) error {
 	o.start.swap(Start{})
-	if outcome != Interrupted {
+	if r.Outcome != Interrupted {
+		o.Candidate.Explain(r.Cause)
 		return nil
 	}
 	err := o.Candidate.Stopped()

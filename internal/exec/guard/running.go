@@ -7,7 +7,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/exec/stopping"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/lease/term"
 )
 
@@ -25,11 +27,16 @@ type command struct {
 	grace     time.Duration  // the whole grace period
 	ordered   stopping.Order // the keeper's last order, without its action
 
-	over      bool          // the term has ended
-	lost      bool          // it has ended while the command's own process ran
-	asked     bool          // exitRequests.asked at the last step
-	orphansBy time.Duration // when the other processes get SIGKILL; 0 while that process runs
-	killed    bool
+	over        bool          // the term has ended
+	interrupted bool          // it has ended while the command's own process ran
+	asked       bool          // exitRequests.asked at the last step
+	orphansBy   time.Duration // when the other processes get SIGKILL; 0 while that process runs
+	killed      bool
+
+	// These are only for cause.go.
+	cause           cause.Cause
+	longestValidity time.Duration // of all replies
+	longestGap      time.Duration // between two steps since the last request that extended the permit
 }
 
 func (m *StateMachine) launch(a Reply) {
@@ -74,7 +81,8 @@ func (m *StateMachine) stepRunning(e Event) {
 	}
 	c.asked = m.exits.asked()
 	if m.now >= c.permit.Ends {
-		m.endTerm("the candidate has not confirmed in time that it is still active")
+		why := m.causeOfSilence()
+		m.endTerm(why, why.Text())
 	}
 	m.order(stopping.NoAction, 0)
 	if m.now >= m.killAt() {
@@ -122,14 +130,18 @@ func (m *StateMachine) applyReply(a Reply) {
 	if granted && !a.FromStream {
 		c.grace = a.Ending.Grace
 	}
+	if c.over && a.Ending.Cause.Lost() {
+		c.cause = a.Ending.Cause
+	}
 	switch {
 	case a.Err != nil, c.killed:
 	case a.Active && a.Term != m.start.Term: // another candidate may have been active between the two terms
 		c.permit.Deadline = m.now
-		m.endTerm("the candidate has a new term")
+		m.endTerm(m.causeOfReply(a), "the candidate has a new term")
 	case a.Active && !granted:
 	case a.Active && !c.over:
 		c.extend(a)
+		c.longestGap = min(c.longestGap, m.now-a.Sent)
 	case a.Active && finishing: // a drain has been resumed
 		c.extendDeadline(a.Sent, a.ValidFor)
 	case granted && a.Ending.Planned:
@@ -137,10 +149,10 @@ func (m *StateMachine) applyReply(a Reply) {
 		if !a.FromStream {
 			c.extendDeadline(a.Sent, a.HeldFor)
 		}
-		m.endTerm(a.Reason)
+		m.endTerm(m.causeOfReply(a), a.Reason)
 	case !c.over || finishing:
 		c.permit.Deadline = min(c.permit.Deadline, m.stopBudgetBegins()+c.permit.Budget)
-		m.endTerm(a.Reason)
+		m.endTerm(m.causeOfReply(a), a.Reason)
 	}
 }
 
@@ -156,6 +168,7 @@ func (m *StateMachine) stopBudgetBegins() time.Duration {
 // slow request proves less than an earlier one, which still holds.
 func (c *command) extend(a Reply) {
 	c.permit.Ends, c.permit.Budget = max(c.permit.Ends, a.Sent+a.ValidFor), max(a.StopBudget, 0)
+	c.longestValidity = max(c.longestValidity, a.ValidFor)
 	c.extendDeadline(a.Sent, a.ValidFor)
 }
 
@@ -164,15 +177,17 @@ func (c *command) extendDeadline(sent, heldFor time.Duration) {
 }
 
 // endTerm ends the term, unless it has ended.
-func (m *StateMachine) endTerm(reason string) {
+func (m *StateMachine) endTerm(why cause.Cause, reason string) {
 	c := &m.command
 	if c.over {
 		return
 	}
-	c.over, c.lost, c.permit.Ends = true, c.orphansBy == 0, min(c.permit.Ends, m.now)
-	if c.lost {
+	c.over, c.interrupted, c.permit.Ends = true, c.orphansBy == 0, min(c.permit.Ends, m.now)
+	c.cause = why
+	if c.interrupted {
 		left := max(c.permit.Schedule().Kill, c.permit.FinishBy, m.now) - m.now // while the renewals succeed
-		m.Log.Info("term ended, stopping the command", "term", m.start.Term, "reason", reason, "killIn", left.String())
+		logging.WarnIf(why.Failed(), m.Log, "term ended, stopping the command",
+			"term", m.start.Term, "cause", string(why), "reason", reason, "killIn", left.Round(time.Millisecond).String())
 		m.holdConnections()
 	}
 }

@@ -216,7 +216,7 @@ func (s *Sidecar) request(ctx context.Context, start Start) (sidecarclient.Leade
 func endingOf(l sidecarclient.Leadership) election.Ending {
 	e := election.Ending{
 		Planned: l.FinishForMs > 0, FinishFor: milliseconds(l.FinishForMs),
-		Grace: cmp.Or(milliseconds(l.GracePeriodMs), l.GracePeriod), Deletion: oldDeletion(l),
+		Grace: cmp.Or(milliseconds(l.GracePeriodMs), l.GracePeriod), Deletion: oldDeletion(l), Cause: l.Cause,
 	}
 	if i := slices.Index(sidecarclient.Deletions(), l.Deletion); i > 0 {
 		e.Deletion = election.Deletion(i) //nolint:gosec // the list is short
@@ -292,13 +292,14 @@ func (s *Sidecar) RecordRun(ctx context.Context) error {
 }
 
 // Ended implements Leadership.
-func (s *Sidecar) Ended(ctx context.Context, outcome Outcome) error {
+func (s *Sidecar) Ended(ctx context.Context, r Report) error {
 	client := s.at(s.Control())
 	client.Start = s.start.swap(Start{}).Number
+	client.Cause, client.Killed = r.Cause, r.Killed
 	s.swapHold(hold{}).close()
 	path := "/v1/stopped"
-	if outcome != Interrupted {
-		path = "/v1/command/ended?failed=" + strconv.FormatBool(outcome == Failed)
+	if r.Outcome != Interrupted {
+		path = "/v1/command/ended?failed=" + strconv.FormatBool(r.Outcome == Failed)
 	}
 	_, err := client.Post(ctx, path)
 	if sidecarclient.Refused(err) {

@@ -213,7 +213,7 @@ func TestGuardReconnectsAfterARestartOfTheSidecar(t *testing.T) {
 func TestEndedReportsTheOutcomeToTheSidecar(t *testing.T) {
 	f, s, _ := startFollowing(t)
 	for _, outcome := range []guard.Outcome{guard.Interrupted, guard.Finished, guard.Failed} {
-		if err := s.Ended(t.Context(), outcome); err != nil {
+		if err := s.Ended(t.Context(), guard.Report{Outcome: outcome}); err != nil {
 			t.Error(err)
 		}
 	}
@@ -222,7 +222,7 @@ func TestEndedReportsTheOutcomeToTheSidecar(t *testing.T) {
 		t.Errorf("requests %q, want %q", f.controlRequests, want)
 	}
 	f.controlStatus = http.StatusConflict // no hand-over waits for the command
-	if err := s.Ended(t.Context(), guard.Finished); err != nil {
+	if err := s.Ended(t.Context(), guard.Report{Outcome: guard.Finished}); err != nil {
 		t.Error(err)
 	}
 }
@@ -231,7 +231,7 @@ func TestErrorAtTheControlAddressNamesTheFlag(t *testing.T) {
 	f, s, _ := startFollowing(t)
 	wantErr := func(name, text string) {
 		t.Helper()
-		err := s.Ended(t.Context(), guard.Finished)
+		err := s.Ended(t.Context(), guard.Report{Outcome: guard.Finished})
 		if err == nil {
 			t.Fatalf("%s: no error", name)
 		}

@@ -66,6 +66,7 @@ type StateMachine struct {
 	wait    leaseWait
 	command command
 	exits   exitRequests
+	ended   Report // what the next report says besides its outcome
 	// exit is what follows the present start. It is nil if the guard waits for the lease again.
 	exit *Effect
 }
@@ -79,6 +80,7 @@ func NewStateMachine(now time.Duration, s Settings) *StateMachine {
 
 // Step handles one event. The result is valid until the next step.
 func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
+	m.command.longestGap = max(m.command.longestGap, now-m.now)
 	m.now, m.effects = now, m.effects[:0]
 	switch e.Kind {
 	case Signalled:
@@ -119,10 +121,10 @@ func (m *StateMachine) commandGone(result Result, err error) {
 	if errors.Is(err, ErrTooLate) && asked {
 		result, err = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}, nil
 	}
-	lost := c.lost || result.Interrupted
+	interrupted := c.interrupted || result.Interrupted
 	m.wait = leaseWait{began: m.now}
 	if err == nil {
-		m.Log.Info("command exited", "term", m.start.Term, "code", result.Code, "lost", lost)
+		m.logExit(result)
 	}
 	switch {
 	case errors.Is(err, ErrTooLate):
@@ -130,15 +132,15 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Interrupted, nil)
 	case err != nil:
 		m.report(Failed, &Effect{Kind: Exit, Err: err})
-	case lost && !asked && m.ExitOnLoss:
+	case interrupted && !asked && m.ExitOnLoss:
 		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: errLostBefore.Error()}})
-	case lost && !asked:
+	case interrupted && !asked:
 		m.report(Interrupted, nil)
 	case result.Code != 0 && !asked:
 		m.report(Failed, &Effect{Kind: Exit, Code: result.Code})
 	case result.Code != 0, c.runID == "":
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
-	case lost:
+	case interrupted:
 		m.report(Finished, exitAfterRecord(errLostBefore))
 	case m.InPod && m.exits.askedWhileRunning():
 		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
@@ -164,7 +166,9 @@ func exitAfterRecord(err error) *Effect {
 // report ends a start. Afterwards the guard exits, or waits again if exit is nil.
 func (m *StateMachine) report(outcome Outcome, exit *Effect) {
 	m.phase, m.exit = reporting, exit
-	m.emit(Effect{Kind: End, Outcome: outcome, Limit: endTimeout})
+	m.ended.Outcome = outcome
+	m.emit(Effect{Kind: End, Report: m.ended, Limit: endTimeout})
+	m.ended = Report{}
 }
 
 func (m *StateMachine) stepEnding(e Event) {

@@ -81,6 +81,9 @@ const SharedLocks = "_shared/"
 // budget. Any other value asks for a planned end.
 const StepDownFailed = "failed/"
 
+// StepDownCordon begins a value of [StepDown] if the Pod's machine is cordoned.
+const StepDownCordon = "cordon/"
+
 // ActiveCondition is the type of the Pod condition that the readiness gate uses.
 const ActiveCondition = Prefix + "active"
 

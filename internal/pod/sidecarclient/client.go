@@ -1,5 +1,5 @@
 // Package sidecarclient is the client of a sidecar's HTTP endpoints, and defines their replies. It
-// imports only the standard library, because users' programs link it through pkg/fencing.
+// imports no other module, because users' programs link it through pkg/fencing.
 package sidecarclient
 
 import (
@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/cause"
 )
 
 const (
@@ -46,6 +48,9 @@ type Client struct {
 	Start uint64
 	// Hook says that the sidecar's own container sends the requests, as in preStop (HookHeader).
 	Hook bool
+	// Cause and Killed say how the command of Start has ended (CauseHeader, KilledHeader).
+	Cause  cause.Cause
+	Killed bool
 }
 
 // StatusError is a reply with an unexpected status.
@@ -204,6 +209,10 @@ func (c Client) send(ctx context.Context, method, path string, want ...int) (*ht
 	}
 	if c.Start != 0 {
 		request.Header.Set(StartHeader, strconv.FormatUint(c.Start, 10))
+	}
+	if c.Cause != "" {
+		request.Header.Set(CauseHeader, string(c.Cause))
+		request.Header.Set(KilledHeader, strconv.FormatBool(c.Killed))
 	}
 	if c.Hook {
 		request.Header.Set(HookHeader, "true")

@@ -1,6 +1,10 @@
 package sidecarclient
 
-import "time"
+import (
+	"time"
+
+	"github.com/podlease/podlease/internal/lease/cause"
+)
 
 // FencingTokenHeader carries the fencing token while the candidate is active.
 const FencingTokenHeader = "Podlease-Fencing-Token"
@@ -76,6 +80,8 @@ type Document struct {
 	State string `json:"state"`
 	// Reason says why a standby is not active, for people.
 	Reason string `json:"reason"`
+	// Cause says why this candidate's last term has ended. It is empty while a term lasts.
+	Cause cause.Cause `json:"cause,omitempty"`
 	// AsOf is when the candidate computed the reply.
 	AsOf Time `json:"asOf"`
 }

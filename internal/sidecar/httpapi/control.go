@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
@@ -44,6 +45,10 @@ var controlPaths = []string{
 
 // Control is the handler of a candidate's control endpoints.
 type Control struct {
+	// OnCommandEnd gets what podlease exec says about the end of its command, before the candidate
+	// learns of that end. It may be nil.
+	OnCommandEnd func(why cause.Cause, killed bool)
+
 	leadership func() election.Leadership
 	routes     map[string]http.HandlerFunc
 	origin     *http.CrossOriginProtection

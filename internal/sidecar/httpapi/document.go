@@ -47,6 +47,7 @@ func NewDocument(l election.Leadership) sidecarclient.Document {
 		Draining: l.Draining, State: string(l.State), Reason: l.Reason, Quorum: sidecarclient.VoteCount(l.Quorum),
 		Retired: l.Retired, HeldForMs: l.HeldFor.Milliseconds(), FinishForMs: l.Ending.FinishFor.Milliseconds(),
 		GracePeriodMs: l.Ending.Grace.Milliseconds(), Deletion: sidecarclient.Deletions()[l.Ending.Deletion],
+		Cause: l.Ending.Cause,
 	}
 	if l.Active() {
 		d.Role, d.Active = string(election.Active), true

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
@@ -77,6 +78,9 @@ func (c *Control) grant(commands Commands, start permits.Start) bool {
 func (c *Control) reportEnd(r *http.Request, commands Commands, verb func(othersRun bool) error) error {
 	c.reports.Lock()
 	defer c.reports.Unlock()
+	if why := r.Header.Get(sidecarclient.CauseHeader); why != "" && c.OnCommandEnd != nil {
+		c.OnCommandEnd(cause.Cause(why), r.Header.Get(sidecarclient.KilledHeader) == "true")
+	}
 	start := startOf(r)
 	if start.Number != 0 {
 		commands.Confirm(start)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/forwarder/protocol"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -40,6 +41,7 @@ type Metrics struct {
 	build                    Build
 	acquire, renew, demotion *histogram
 	droppedLines             func() uint64
+	ends                     func() map[cause.Cause]uint64
 	forwarder                func() (protocol.Report, bool) // nil without a forwarder
 
 	mu     sync.Mutex
@@ -55,7 +57,7 @@ var demotionBuckets = []float64{.001, .005, .01, .025, .05, .1, .25, .5, 1, 2.5,
 // NewMetrics returns the metrics of a candidate that does not exist yet: see Watch.
 func NewMetrics(build Build) *Metrics {
 	return &Metrics{
-		build: build, droppedLines: func() uint64 { return 0 },
+		build: build, droppedLines: func() uint64 { return 0 }, ends: func() map[cause.Cause]uint64 { return nil },
 		acquire: newHistogram(roundBuckets), renew: newHistogram(roundBuckets), demotion: newHistogram(demotionBuckets),
 	}
 }
@@ -69,6 +71,9 @@ func (m *Metrics) Watch(source MetricsSource, label LabelStatus) {
 
 // CountDroppedLines names the counter of lost log lines. Call it before the first scrape.
 func (m *Metrics) CountDroppedLines(count func() uint64) { m.droppedLines = count }
+
+// CountEnds names the counters of ended terms. Call it before the first scrape.
+func (m *Metrics) CountEnds(count func() map[cause.Cause]uint64) { m.ends = count }
 
 // ObserveAcquire records an attempt that acquired the lease.
 func (m *Metrics) ObserveAcquire(d time.Duration) { m.acquire.observe(d) }
@@ -98,6 +103,7 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	if source != nil {
 		p.leadership(source.Leadership())
 		p.stats(source.Leadership().Lock, source.Stats())
+		p.ends(source.Leadership().Lock, m.ends())
 		p.nodes(source.Nodes())
 	}
 	if label != nil {
@@ -148,6 +154,14 @@ func (p *page) stats(lock string, s election.Stats) {
 		"podlease_pauses_detected_total", counter, "How often this process did not run for a while although it should have.",
 	)
 	p.sample(float64(s.Stalls))
+}
+
+// ends has each cause from the start, so that Prometheus counts its first end too.
+func (p *page) ends(lock string, counts map[cause.Cause]uint64) {
+	p.family("podlease_terms_ended_total", counter, "Terms of this candidate that have ended, by cause.")
+	for _, why := range cause.OfHolder() {
+		p.sample(float64(counts[why]), "lock", lock, "cause", string(why), "planned", strconv.FormatBool(why.Planned()))
+	}
 }
 
 func seconds(t time.Time) float64 {

@@ -50,6 +50,11 @@ func NewHandler(source Source, metrics http.Handler) *ReadOnly {
 	return h
 }
 
+// ServeHistory adds GET /v1/history. Call it before the first request.
+func (h *ReadOnly) ServeHistory(history func() sidecarclient.History) {
+	h.routes["/v1/history"] = func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, history()) }
+}
+
 // ServeHTTP implements http.Handler.
 func (h *ReadOnly) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serve(w, r, h.routes, http.MethodGet, http.MethodHead)

@@ -11,15 +11,18 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/forwarding"
+	"github.com/podlease/podlease/internal/sidecar/history"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/succession"
 	"github.com/podlease/podlease/internal/sidecar/workload"
@@ -33,6 +36,7 @@ type sidecar struct {
 	log logr.Logger
 
 	metrics    *httpapi.Metrics
+	history    *history.List
 	detector   *lossDetector
 	app        *workload.Health  // nil without --app-health
 	command    *workload.Command // the app under podlease exec
@@ -116,7 +120,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		// podlease exec reports when its command has ended, even if only this container restarts.
 		NativeSidecar: s.opt.NativeSidecar && !s.opt.RequireCommand, DrainTimeout: s.opt.DrainTimeout,
 		GracePeriod: s.opt.GracePeriod, PreStop: s.opt.PreStop, DeletionHook: s.opt.Injected,
-		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.metrics.ObserveDemotion,
+		Publisher: s.kubernetes.electionPublisher(), Tokens: tokens, OnEvent: s.event, OnDemotion: s.termEnded,
 		Commands: s.command, Log: s.log, WaitForEligible: s.opt.OnIneligible == annotations.OnIneligibleWait,
 		Restart: newRestart(s.opt, s.log),
 	}
@@ -133,9 +137,24 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 	if err != nil {
 		return &settings.Error{Text: err.Error()}
 	}
+	s.history = history.New(s.locker.Options().Identity, s.locker.Options().TTL, time.Now())
+	s.metrics.CountEnds(s.history.Ends)
 	s.standing = s.newStanding()
 	s.metrics.Watch(s.candidate, s.kubernetes.labelStatus())
 	return nil
+}
+
+func (s *sidecar) termEnded(took time.Duration) {
+	s.metrics.ObserveDemotion(took)
+	s.history.Ended(s.candidate)
+}
+
+// commandEnded takes only those causes from podlease exec that the candidate cannot see itself.
+func (s *sidecar) commandEnded(why cause.Cause, killed bool) {
+	if why == cause.Signal || why == cause.RunDone {
+		s.candidate.Explain(why)
+	}
+	s.history.CommandEnded(killed)
 }
 
 // event must not block, because the candidate waits for it.
@@ -144,9 +163,11 @@ func (s *sidecar) event(e election.Event) {
 	s.detector.event(e)
 }
 
-// logEvent is event for the parts that do not log their events themselves.
+// logEvent is event for the parts that do not log their events themselves. Each of those reports
+// a problem.
 func (s *sidecar) logEvent(e election.Event) {
-	s.log.Info("event", "lock", s.opt.Lease.Lock, "kind", string(e.Kind), "token", e.FencingToken, "message", e.Message)
+	logging.Warn(s.log, "event",
+		"lock", s.opt.Lease.Lock, "kind", string(e.Kind), "token", e.FencingToken, "message", e.Message)
 	s.event(e)
 }
 
@@ -230,6 +251,8 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	}
 	readOnly := httpapi.NewHandler(s.candidate, s.metrics)
 	verbs := httpapi.NewControlHandler(s.candidate, s.candidate, s.command)
+	readOnly.ServeHistory(s.history.History)
+	verbs.OnCommandEnd = s.commandEnded
 	pod := httpapi.Pod{
 		StopBudget: s.opt.Lease.StopBudget, Forwards: s.forwarder != nil,
 		Control: s.control.Addr().String(), Ending: s.candidate.Ending,
@@ -239,6 +262,7 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	helpers.Go(func() { web(s.status, status) })
 	helpers.Go(func() { web(s.control, control) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })
+	helpers.Go(func() { s.history.Follow(ctx, s.candidate) })
 	helpers.Go(func() { s.followDeletion(ctx) })
 	if s.app != nil {
 		helpers.Go(func() { s.app.Run(ctx) })

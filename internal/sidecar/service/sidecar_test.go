@@ -10,6 +10,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/podlease/podlease/internal/sidecar/config"
+	"github.com/podlease/podlease/internal/sidecar/history"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -38,7 +39,7 @@ func TestASidecarWithAFailedListenerKeepsTheLease(t *testing.T) {
 	s := &sidecar{
 		opt: &config.Config{}, log: logr.Discard(),
 		metrics: httpapi.NewMetrics(httpapi.Build{}), detector: newLossDetector(time.Second),
-		locker: locker("a"), status: listen(), control: listen(),
+		locker: locker("a"), status: listen(), control: listen(), history: history.New("a", time.Second, time.Now()),
 	}
 	var err error
 	s.candidate, err = election.New(s.locker, election.Config{Lock: "x", NativeSidecar: true})

@@ -23,6 +23,7 @@ type orders struct {
 	othersUnready            bool   // one of them is not the app's
 	earlyExit                string // when another container last exited soon after its start; later times sort last
 	earlyExits               int    // how many such exits the sidecar has seen
+	askedByRollout           bool   // the controller has ended the present term for a rollout
 	onTrial                  bool   // an old revision gets the role back if this Pod fails
 	relieve                  string // the name of a holder's Pod that Kubernetes has given up
 	changes                  int    // how often the kubelet has shown other annotations
@@ -44,6 +45,7 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 		o.earlyExit, o.earlyExits = at, o.earlyExits+1
 	}
 	o.onTrial = trialCanFail(a)
+	o.askedByRollout = a[annotations.AskedIn] != "" && a[annotations.AskedIn] == a[annotations.ActiveSince]
 	o.relieve = a[annotations.Relieve]
 	if !maps.Equal(a, o.last) {
 		o.changes, o.last = o.changes+1, maps.Clone(a)

@@ -203,6 +203,9 @@ func (d *Driver) endTerm(e end, token uint64, whyUnready string) {
 	// The rest lasts until a standby of the lowest priority and an old revision has contended, after
 	// 3/8 of the TTL. If that standby fails, for example in a trial, this candidate soon takes over again.
 	c, rest := d.cfg.Candidate, max(5*time.Second, d.cfg.Locker.Options().TTL*2/5+time.Second)
+	if e != endNone {
+		c.Explain(e.cause(d.pod))
+	}
 	switch e {
 	case endNone:
 	case endPlanned:

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -66,6 +67,25 @@ const (
 	endFailed      // the controller has seen a failure: the app gets only the stop budget
 	endUnready     // like endFailed, but the sidecar has seen the failure
 )
+
+// cause names an end for people.
+func (e end) cause(pod orders) cause.Cause {
+	switch {
+	case e == endRetired:
+		return cause.Deletion
+	case e == endGivenUp:
+		return cause.GivenUp
+	case e == endBusy, e == endUnready:
+		return cause.AppUnready
+	case e == endFailed:
+		return cause.AppFailed
+	case strings.HasPrefix(pod.stepDown, annotations.StepDownCordon):
+		return cause.Cordon
+	case pod.askedByRollout:
+		return cause.Rollout
+	}
+	return cause.StepDown
+}
 
 // preferenceLasts limits how long the choice of podlease step-down --to applies. Its annotation
 // stays on the Pod if that command is killed.

@@ -1,0 +1,50 @@
+package sidecarclient
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/podlease/podlease/internal/lease/cause"
+)
+
+// podlease exec sends these when its command has ended: why, and "true" if it has got SIGKILL.
+const (
+	CauseHeader  = "Podlease-Cause"
+	KilledHeader = "Podlease-Killed"
+)
+
+// History is the body of GET /v1/history.
+type History struct {
+	Identity string `json:"identity"`
+	// Since is the start of the sidecar, or the end of the last term that it has forgotten.
+	Since Time `json:"since"`
+	// Terms has the oldest term first.
+	Terms []Term `json:"terms"`
+}
+
+// Term is one term of a lock. Its times are approximate unless the sidecar itself was the holder.
+type Term struct {
+	Holder string `json:"holder"`
+	Start  Time   `json:"start"`
+	// StartedEarlier says that the term had begun at an unknown time before Start.
+	StartedEarlier bool `json:"startedEarlier,omitempty"`
+	// End is when the holder stopped being active. End and Cause are zero while the term lasts.
+	End   Time        `json:"end,omitzero"`
+	Cause cause.Cause `json:"cause,omitempty"`
+	// Killed says whether the app has got SIGKILL. It is nil unless podlease exec has reported that.
+	Killed *bool `json:"killed,omitempty"`
+}
+
+// History returns the terms that the sidecar remembers. An older sidecar answers 404.
+func (c Client) History(ctx context.Context) (h History, err error) {
+	body, _, err := c.read(ctx, http.MethodGet, "/v1/history", http.StatusOK)
+	if err != nil {
+		return h, err
+	}
+	if err := json.Unmarshal(body, &h); err != nil {
+		return History{}, fmt.Errorf("read the reply to /v1/history: %w", err)
+	}
+	return h, nil
+}

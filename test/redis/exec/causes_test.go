@@ -1,0 +1,108 @@
+package exec_test
+
+import (
+	"context"
+	"fmt"
+	"syscall"
+
+	"github.com/podlease/podlease/internal/lease/cause"
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/redistest"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+// termsOf returns a function that lists a sidecar's history as "holder: cause".
+func termsOf(s *sidecartest.Sidecar) func(context.Context) ([]string, error) {
+	client := sidecarclient.Client{URL: "http://" + s.Addr, HTTP: sidecarclient.Direct()}
+	return func(ctx context.Context) (terms []string, err error) {
+		h, err := client.History(ctx)
+		for _, t := range h.Terms {
+			text := t.Holder + ": " + string(t.Cause)
+			if t.Killed != nil && *t.Killed {
+				text += ", killed"
+			}
+			terms = append(terms, text)
+		}
+		return terms, err
+	}
+}
+
+var _ = Describe("The end of a term", func() {
+	var (
+		redis []*redistest.Server
+		first *sidecartest.Sidecar
+		app   *command
+	)
+	run := func(ctx context.Context, script string) {
+		redis = nodes(1)
+		first = sidecar("first", redis, "--require-command", "--ttl=5s")
+		app = newLockDir().start("app", script, follow(first)...)
+		app.expectReady(ctx)
+	}
+	post := func(path string) func(context.Context) {
+		return func(ctx context.Context) { Expect(first.Post(ctx, path)).Error().NotTo(HaveOccurred()) }
+	}
+	signal := func(sig syscall.Signal) func(context.Context) {
+		return func(context.Context) { Expect(app.Signal(sig)).To(Succeed()) }
+	}
+	exitLine := func(level string, lost bool, why cause.Cause) OmegaMatcher {
+		return MatchRegexp(`"level":%q,"msg":"command exited".*"lost":%v,"cause":%q`, level, lost, why)
+	}
+
+	DescribeTable("has one cause in the event, both logs, the counter and the history",
+		func(ctx SpecContext, end func(context.Context), why cause.Cause, level string, lost bool) {
+			run(ctx, sleeps)
+			end(ctx)
+			Eventually(ctx, app.Output).Should(exitLine(level, lost, why))
+			Eventually(ctx, first.Output).
+				Should(MatchRegexp(`"level":%q,"msg":"event".*\(cause: %s\)","cause":%[2]q`, level, why))
+			Eventually(ctx, termsOf(first)).Should(ContainElement("first: " + string(why)))
+			Eventually(ctx, func() (float64, error) {
+				n, _, err := first.Metric(ctx, "podlease_terms_ended_total", fmt.Sprintf("cause=%q", why))
+				return n, err
+			}).Should(Equal(1.0))
+		},
+		Entry("a step-down", post("/v1/step-down"), cause.StepDown, "info", false),
+		Entry("a pause", post("/v1/pause"), cause.Pause, "info", false),
+		Entry("a deletion", func(ctx context.Context) {
+			post("/v1/drain")(ctx)
+			Eventually(ctx, app.Output).Should(ContainSubstring("command exited"))
+			post("/v1/step-down")(ctx)
+		}, cause.Deletion, "info", false),
+		Entry("a signal, as after a failed liveness probe", signal(syscall.SIGTERM), cause.Signal, "info", false),
+		Entry("a crash", signal(syscall.SIGUSR1), cause.AppFailed, "warning", false),
+		Entry("too few Redis nodes", func(context.Context) { redis[0].Kill() }, cause.RedisQuorum, "warning", true),
+	)
+
+	It("is the sidecar's failure in the app's log, and a freeze in that of the sidecar", func(ctx SpecContext) {
+		run(ctx, sleeps)
+		Expect(first.Freeze()).To(Succeed())
+		Eventually(ctx, app.Output).Should(exitLine("warning", true, cause.SidecarFailed))
+		behaviour.ExpectActive(ctx, sidecar("second", redis))
+		Expect(first.Thaw()).To(Succeed())
+		Eventually(ctx, termsOf(first)).Should(HaveExactElements("first: freeze", "second: "))
+	})
+
+	It("is a warning if the app needs SIGKILL", func(ctx SpecContext) {
+		run(ctx, ignoresSIGTERM)
+		post("/v1/step-down")(ctx)
+		Eventually(ctx, app.Output).Should(exitLine("warning", false, cause.StepDown))
+		Eventually(ctx, termsOf(first)).Should(ContainElement("first: step-down, killed"))
+	})
+
+	DescribeTable("appears in the history of a standby", func(ctx SpecContext, end func(context.Context), want string) {
+		run(ctx, sleeps)
+		second := sidecar("second", redis, "--ttl=5s")
+		Eventually(ctx, termsOf(second)).Should(HaveExactElements("first: "))
+		Eventually(ctx, func() []string { return redis[0].Client().PubSubChannels(ctx, "*").Val() }).ShouldNot(BeEmpty())
+		end(ctx)
+		Eventually(ctx, termsOf(second)).Should(HaveExactElements(want, "second: "))
+	},
+		Entry("as released", post("/v1/step-down"), "first: released"),
+		Entry("as expired", func(context.Context) { first.Crash() }, "first: expired"),
+	)
+})
