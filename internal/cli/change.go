@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -11,8 +12,11 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
-// changeFunc changes the Pods of one lock.
+// changeFunc changes or reads the Pods of one lock.
 type changeFunc func(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error
+
+// withoutCluster is the key of a command's annotation that says what to do outside Kubernetes.
+const withoutCluster = "without-cluster"
 
 // flagGroup is a part of the options of a command.
 type flagGroup interface {
@@ -40,7 +44,8 @@ func (t *tool) changeCommand(c *cobra.Command, change changeFunc, groups ...flag
 					return err
 				}
 			}
-			k, err := connect(opt.Config, "run podlease-sidecar "+c.Name()+" beside the sidecar")
+			outside := cmp.Or(c.Annotations[withoutCluster], "run podlease-sidecar "+c.Name()+" beside the sidecar")
+			k, err := connect(opt.Config, outside)
 			if err != nil {
 				return err
 			}

@@ -76,8 +76,8 @@ func (t *tool) root() *cobra.Command {
 	flags := settings.Of(root.Flags())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })
 	root.AddCommand(
-		t.adoptCommand(), t.statusCommand(), t.doctorCommand(), t.stepDownCommand(), t.pauseCommand(), t.resumeCommand(),
-		t.execCommand(), t.demoCommand(), t.versionCommand(), t.installCommand(),
+		t.adoptCommand(), t.statusCommand(), t.historyCommand(), t.doctorCommand(), t.stepDownCommand(),
+		t.pauseCommand(), t.resumeCommand(), t.execCommand(), t.demoCommand(), t.versionCommand(), t.installCommand(),
 	)
 	root.SetOut(t.Stdout) // before the commands for completion, which keep the output
 	root.SetErr(t.Stderr)

@@ -41,37 +41,43 @@ func (a Answer) LacksQuorum() bool {
 // Ask asks the sidecars of all candidates through the API server. The answers are in the same
 // order.
 func (c *Cluster) Ask(ctx context.Context, candidates []Candidate) []Answer {
-	answers := make([]Answer, len(candidates))
-	places := make(chan struct{}, parallel)
-	var asking sync.WaitGroup
-	for i, candidate := range candidates {
-		places <- struct{}{}
-		asking.Go(func() {
-			defer func() { <-places }()
-			answer, err := c.ask(ctx, candidate)
-			if err != nil {
-				answer = Answer{Err: err}
-			}
-			answers[i] = answer
-		})
+	answers, errs := askAll(ctx, c, candidates, func(ctx context.Context, sidecar sidecarclient.Client) (Answer, error) {
+		leadership, err := sidecar.Leadership(ctx)
+		if err != nil {
+			return Answer{}, err
+		}
+		ready, err := sidecar.Readiness(ctx)
+		return Answer{Document: leadership.Document, Nodes: ready.Nodes, Asked: ready.Asked}, err
+	})
+	for i, err := range errs {
+		if err != nil {
+			answers[i] = Answer{Err: err}
+		}
 	}
-	asking.Wait()
 	return answers
 }
 
-func (c *Cluster) ask(ctx context.Context, candidate Candidate) (a Answer, err error) {
-	if reason := candidate.NotRunning(); reason != "" {
-		return a, fmt.Errorf("the sidecar does not run: %s", reason)
+// askAll returns a reply and an error for each candidate.
+func askAll[T any](
+	ctx context.Context, c *Cluster, candidates []Candidate, ask func(context.Context, sidecarclient.Client) (T, error),
+) ([]T, []error) {
+	replies, errs := make([]T, len(candidates)), make([]error, len(candidates))
+	places := make(chan struct{}, parallel)
+	var asking sync.WaitGroup
+	for i, candidate := range candidates {
+		if reason := candidate.NotRunning(); reason != "" {
+			errs[i] = fmt.Errorf("the sidecar does not run: %s", reason)
+			continue
+		}
+		places <- struct{}{}
+		asking.Go(func() {
+			defer func() { <-places }()
+			ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, fmt.Errorf("no reply within %v", askTimeout))
+			defer cancel()
+			url := c.proxyURL(candidate.Namespace, candidate.Name, candidate.Port())
+			replies[i], errs[i] = ask(ctx, sidecarclient.Client{URL: url, HTTP: podProxy{c.http}})
+		})
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, fmt.Errorf("no reply within %v", askTimeout))
-	defer cancel()
-	sidecar := sidecarclient.Client{
-		URL: c.proxyURL(candidate.Namespace, candidate.Name, candidate.Port()), HTTP: podProxy{c.http},
-	}
-	leadership, err := sidecar.Leadership(ctx)
-	if err != nil {
-		return a, err
-	}
-	ready, err := sidecar.Readiness(ctx)
-	return Answer{Document: leadership.Document, Nodes: ready.Nodes, Asked: ready.Asked}, err
+	asking.Wait()
+	return replies, errs
 }
