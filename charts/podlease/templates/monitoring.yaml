@@ -144,6 +144,15 @@ spec:
         summary: 'The role label of Pod {{`{{ $labels.namespace }}/{{ $labels.pod }}`}} does not match its role.'
         description: A Service that selects the label may reach the wrong Pod.
         runbook_url: {{ $runbook }}#wrong-role-label
+    # increase() extrapolates, so two ends can give a little more than 2.
+    - alert: PodleaseRoleKeepsMoving
+      expr: sum by (lock) (increase(podlease_terms_ended_total{planned="false"}[30m])) > 2.9
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: 'Lock {{`{{ $labels.lock }}`}} has lost its active Pod three times in 30 minutes, without a planned cause.'
+        description: 'Run podlease history {{`{{ $labels.lock }}`}} for the causes.'
+        runbook_url: {{ $runbook }}#role-moves-again-and-again
     - alert: PodleaseMissingSidecar
       expr: max(podlease_missing_sidecar_pods) > 0
       for: 5m

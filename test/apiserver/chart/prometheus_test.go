@@ -60,12 +60,16 @@ func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
 	server := startPrometheus(t, targets)
 
 	queries := dashboardQueries(t)
-	for _, query := range queries {
-		server.eventuallyHasData(t, query)
+	const ends = "Ends of terms by cause A"
+	for name, query := range queries {
+		if name != ends {
+			server.eventuallyHasData(t, query)
+		}
 	}
 	server.eventuallyFires(t, "PodleaseTwoActive shop/twice")
 	nodes[0].Kill()
 	nodes[1].Kill()
+	server.eventuallyHasData(t, queries[ends])
 	server.eventuallyFires(t,
 		"PodleaseNobodyActive shop/orders", "PodleaseNobodyActive shop/twice",
 		"PodleaseNodeDown "+nodes[0].Addr(), "PodleaseNodeDown "+nodes[1].Addr(),

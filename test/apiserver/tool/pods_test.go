@@ -28,13 +28,19 @@ type sidecar struct {
 	sidecarclient.Document
 	nodes   []map[string]any // of /readyz
 	metrics string
-	asked   *bool // nil in an older sidecar
+	asked   *bool                  // nil in an older sidecar
+	history *sidecarclient.History // the same
 }
 
 func (s *sidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.RequestURI() { // a real sidecar refuses parameters that it does not know
 	case "/v1/leadership":
 		_ = json.NewEncoder(w).Encode(s.Document)
+	case "/v1/history":
+		if s.history == nil {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		_ = json.NewEncoder(w).Encode(s.history)
 	case "/metrics":
 		_, _ = fmt.Fprint(w, s.metrics)
 	case "/readyz":

@@ -121,6 +121,19 @@ tests:
     - {labels: '{alertname="PodleaseNodeUnfit"}', value: 1}
     - {labels: '{alertname="PodleaseRedisPodStranded"}', value: 1}
 
+- name: a role keeps moving without a planned cause
+  interval: 30s
+  input_series:
+  - {series: 'podlease_terms_ended_total{lock="a/flaps",pod="0",planned="false"}', values: 0x10 1x20 2x20}
+  - {series: 'podlease_terms_ended_total{lock="a/flaps",pod="1",planned="false"}', values: 0x20 1x31}
+  - {series: 'podlease_terms_ended_total{lock="a/twice",pod="0",planned="false"}', values: 0x10 1x20 2x20}
+  - {series: 'podlease_terms_ended_total{lock="a/planned",pod="0",planned="true"}', values: 0+1x52}
+  promql_expr_test:
+  - expr: count by (lock) (ALERTS{alertname="PodleaseRoleKeepsMoving",alertstate="firing"})
+    eval_time: 20m
+    exp_samples:
+    - {labels: '{lock="a/flaps"}', value: 1}
+
 - name: one quorum has 80 % of its connections in use
   interval: 30s
   input_series:
