@@ -80,7 +80,9 @@ func (o *doctorOptions) addFlags(flags *settings.Flags) {
 	addOutputFlag(flags, &o.output)
 }
 
-func (o *doctorOptions) diagnose(ctx context.Context, flags *settings.Flags, version string) (redischeck.Diagnosis, error) {
+func (o *doctorOptions) diagnose(
+	ctx context.Context, flags *settings.Flags, version string,
+) (redischeck.Diagnosis, error) {
 	if o.timeout < time.Millisecond || o.timeout > time.Minute {
 		return redischeck.Diagnosis{}, flags.Reject("node-timeout", o.timeout.String(), timeoutAllowed)
 	}

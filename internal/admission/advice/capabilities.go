@@ -28,7 +28,8 @@ func (w Workload) lostCapabilities(Cluster) []podplan.Finding {
 	if !nonRoot || *cmp.Or(own.AllowPrivilegeEscalation, new(true)) || len(lost) == 0 {
 		return nil
 	}
-	return found("for a port below 1024, set the sysctl "+lowPorts.Name+"=0; for other needs, allowPrivilegeEscalation: true",
+	return found(
+		"for a port below 1024, set the sysctl "+lowPorts.Name+"=0; for other needs, allowPrivilegeEscalation: true",
 		"with %s, the non-root container %q loses the capabilities %v",
 		w.Setting(annotations.OnLoss), w.App.Name, lost)
 }

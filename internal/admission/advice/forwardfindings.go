@@ -101,9 +101,10 @@ func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 				forClients = append(forClients, strconv.Itoa(int(port.Number)))
 			}
 		}
-		out = append(out, found(fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %s, and the %s's own Pods at %d; "+
-			"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
-			strings.Join(forClients, " and "), w.Kind, r.Peer),
+		out = append(out, found(
+			fmt.Sprintf("if a NetworkPolicy or a mesh's policy applies, allow clients at %s, and the %s's own Pods at %d; "+
+				"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
+				strings.Join(forClients, " and "), w.Kind, r.Peer),
 			"the name %q now means the forwarder's port %d", r.Name, r.Listen)...)
 		if hasService || r.Sharing == podplan.Shared {
 			continue
@@ -153,7 +154,8 @@ func (w Workload) unreadyClients(c Cluster) (out []podplan.Finding) {
 	for _, s := range w.Services(c) {
 		forwarded := func(r podplan.Route) bool { return leadsTo(w.Outline, s, r.Listen) }
 		if s.Spec.PublishNotReadyAddresses && slices.ContainsFunc(w.Routes, forwarded) {
-			out = append(out, found(fmt.Sprintf("if the app needs a request to become ready, set %s: %q", annotations.AppHealth, annotations.Off),
+			out = append(out, found(
+				fmt.Sprintf("if the app needs a request to become ready, set %s: %q", annotations.AppHealth, annotations.Off),
 				"Service %s has publishNotReadyAddresses, but its clients wait until the app passes its readiness probe",
 				s.Name)...)
 		}

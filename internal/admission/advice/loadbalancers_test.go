@@ -54,7 +54,8 @@ func TestAWSRefusesANamedHealthPortBesideANamedTarget(t *testing.T) {
 	expectFinding(t, forwarding(), checkedAt("http", "traffic-port"))
 	expectFinding(t, forwarding(), checkedAt("28442", "web"))
 	w, _ := advice.AsWorkload(forwarding())
-	if got := w.Findings(checkedAt("8080", "web"), advice.Adopt); len(got) != 2 || !strings.Contains(got[1].Remedy, "traffic-port") {
+	got := w.Findings(checkedAt("8080", "web"), advice.Adopt)
+	if len(got) != 2 || !strings.Contains(got[1].Remedy, "traffic-port") {
 		t.Errorf("findings %q, want the warning together with the advice to name the targetPort", got)
 	}
 }
@@ -78,7 +79,8 @@ func TestLoadBalancersThatGetUnreadyStandbys(t *testing.T) {
 		w, _ := advice.AsWorkload(d)
 		warns := func() bool {
 			return w.NeedsServices() &&
-				slices.ContainsFunc(w.Findings(c, advice.Adopt), func(f advice.Finding) bool { return f.Kind == podplan.ReadinessIgnored })
+				slices.ContainsFunc(w.Findings(c, advice.Adopt),
+					func(f advice.Finding) bool { return f.Kind == podplan.ReadinessIgnored })
 		}
 		if warns() != tc.warns {
 			t.Errorf("%+v: findings %q", tc, w.Findings(c, advice.Adopt))

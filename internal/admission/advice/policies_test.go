@@ -63,7 +63,8 @@ func TestClientsNeedThePortToWhichTheirServiceLeads(t *testing.T) {
 		"no forwarder": {deployment(1, nil), serviceTo("8080"), nil},
 	} {
 		w, _ := advice.AsWorkload(c.workload)
-		for kind, pod := range map[string]*corev1.Pod{"template": w.Pod, "Pod": advice.CheckOffline(w, c.cluster, advice.Adopt).Pod} {
+		injected := advice.CheckOffline(w, c.cluster, advice.Adopt).Pod
+		for kind, pod := range map[string]*corev1.Pod{"template": w.Pod, "Pod": injected} {
 			var got []int32
 			for _, port := range c.cluster.NeededPorts(podplan.OutlineOf(pod)) {
 				got = append(got, port.Number)

@@ -20,7 +20,8 @@ func (e *examination) installedLists(context.Context) (success string, err error
 			Nodes: strings.Join(q.Nodes, ","), SameAs: strings.Join(q.SameAs, ","), KeyPrefix: q.KeyPrefix,
 		}
 		if pods := e.conflictingWith(name, installed); len(pods) > 0 {
-			e.report(nodeListsDiffer, redischeck.Unfit, "go back to the old list, or scale their workloads to 0, and then up again",
+			e.report(nodeListsDiffer, redischeck.Unfit,
+				"go back to the old list, or scale their workloads to 0, and then up again",
 				"quorum %q now has %s, which conflicts with %s, so the webhook refuses new Pods of their locks",
 				name, installed, some(pods))
 		}

@@ -21,7 +21,8 @@ func (e *examination) rollouts(context.Context) (success string, err error) {
 		}
 	}
 	for _, workload := range slices.Sorted(maps.Keys(interrupted)) {
-		e.report(rolloutHangs, redischeck.Warning, "repair the cause in their events TrialInterrupted, then delete these Pods",
+		e.report(rolloutHangs, redischeck.Warning,
+			"repair the cause in their events TrialInterrupted, then delete these Pods",
 			"the rollout of %s waits, because the trial of %s was interrupted too often", workload, some(interrupted[workload]))
 	}
 	for _, workload := range slices.Sorted(maps.Keys(failed)) {

@@ -46,6 +46,7 @@ func TestTheNotesWarnAboutExactlyTheTimesThatTheWebhookRefuses(t *testing.T) {
 		for name, value := range values {
 			given[settings[name]], _ = time.ParseDuration(value)
 		}
-		g.Expect(rules[n][1] != "").To(Equal(given.Check() != nil), "%v: the notes say %q", values, rules[n][1])
+		warns := rules[n][1] != ""
+		g.Expect(warns).To(Equal(given.Check() != nil), "%v: the notes say %q", values, rules[n][1])
 	}
 }
