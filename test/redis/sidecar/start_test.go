@@ -62,6 +62,14 @@ var _ = Describe("The start of a Pod", func() {
 		Expect(version, err).To(HavePrefix("podlease "))
 	})
 
+	It("replaces a copy that differs, as from a backup", func(ctx SpecContext) {
+		Expect(os.WriteFile(copied, []byte("of another architecture"), 0o500)).To(Succeed())
+		options.Args = []string{"--install-exec=" + copied, "--require-command"}
+		inImage(sidecartest.BuildExec(GinkgoTB())).Start(GinkgoTB(), options)
+		_, version, _, err := sidecartest.Program(copied).Run(ctx, nil, "version")
+		Expect(version, err).To(HavePrefix("podlease "))
+	})
+
 	It("stops if the sidecar cannot copy podlease exec, unless the copy exists", func(ctx SpecContext) {
 		image, flag := inImage(), "--install-exec="+copied
 		code, _, stderr, err := image.Run(ctx, nil, "--lock=orders", "--publish=none", "--redis="+options.Redis[0],
