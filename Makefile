@@ -117,6 +117,10 @@ test-interop: $(GOTESTSUM) ## Run the tests with other software: containers, oth
 test-servers: ## Run the tests of the nodes on the newest Redis and Valkey of conda-forge (needs micromamba)
 	hack/test-servers
 
+.PHONY: test-arm64
+test-arm64: ## Run an election and a fail-over of the arm64 programs under qemu (needs micromamba)
+	hack/test-arm64
+
 .PHONY: envtest
 envtest: linux $(GOTESTSUM) ## Run the tests on envtest and Redis containers (needs Docker or root)
 	@hack/packages redis-server:redis-server gcc:gcc
