@@ -38,7 +38,7 @@ var standIns = map[string]string{
 	"test/cluster/cluster": `echo KUBECONFIG=/there/is/none`,
 	"path/helm":            "",
 	"path/kind":            "",
-	"path/k3d":             "",
+	"path/k3d":             `[ "$(grep -c ^k3d "$ROOT/calls")" -gt "${FAILURES:-0}" ]`,
 	"path/minikube":        `[ -z "$COMPLAINT" ] || echo "$COMPLAINT" >&2`,
 }
 
@@ -93,6 +93,14 @@ func TestLocalClustersGetEachImageWithoutARegistry(t *testing.T) {
 		output, calls, err := newRepository(t).install(t, env...)
 		if err != nil || strings.Count(calls, load) != 4 || !strings.Contains(calls, "\nhelm upgrade --install") {
 			t.Errorf("%s: error %v, want 4 calls of %q and one of Helm:\n%s%s", env, err, load, calls, output)
+		}
+	}
+}
+
+func TestAnImportOfK3dIsTriedThreeTimes(t *testing.T) {
+	for failures, works := range map[string]bool{"2": true, "3": false} {
+		if output, _, err := newRepository(t).install(t, "CONTEXT=k3d-mine", "FAILURES="+failures); (err == nil) != works {
+			t.Errorf("after %s failures: error %v, want success = %v:\n%s", failures, err, works, output)
 		}
 	}
 }

@@ -38,7 +38,7 @@ spec:
       containers:
       - name: php
         image: localhost/debian-apps:1
-        command: [php-fpm8.2, -n, -F, -y, /site/fpm.conf]
+        command: [sh, -c, 'exec /usr/sbin/php-fpm[0-9]* -n -F -y /site/fpm.conf']
         volumeMounts: [{name: site, mountPath: /site}]
       - name: nginx
         image: localhost/debian-apps:1
