@@ -180,7 +180,7 @@ quorumDefaults:
       # -- Close port 6379, which has no TLS. First restart all workloads that were started without TLS.
       only: false
     persistence:
-      # -- Keep the data of the nodes on disk. Without it, podlease is just as safe: a restarted node grants no new lease during the quarantine.
+      # -- Keep the data of the nodes on disk. Without it, leases are just as safe, but a scheduled run can repeat after restarts of Redis.
       enabled: false
       # -- Size of each volume.
       size: 1Gi

@@ -33,6 +33,12 @@ spec:
       annotations:
         podlease.io/mode: worker
     spec:
+      topologySpreadConstraints:
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector: {matchLabels: {app: beat}}
+        matchLabelKeys: [pod-template-hash]
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:
       - name: beat

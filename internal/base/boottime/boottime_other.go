@@ -7,6 +7,6 @@ import "time"
 // epoch is an hour ago, so that no value is zero.
 var epoch = time.Now().Add(-time.Hour)
 
-// now uses Go's monotonic clock, which may stop during a suspend. Only tests and the demo run on
-// other systems than Linux.
+// now uses Go's monotonic clock, which may stop during a suspend. So outside Linux, a user of the
+// library may count as active for the rest of its lease after the machine wakes up.
 func now() time.Duration { return time.Since(epoch) }

@@ -24,8 +24,8 @@ func Clean(s string) string {
 	return strings.TrimSpace(strings.ReplaceAll(s, "\ufeff", "")) // joined files have several marks
 }
 
-// Credentials cleans a user and a password. It makes neither empty, because a client would then
-// work as the default user.
+// Credentials trims the text of a user and a password; it encrypts nothing. It makes neither empty,
+// because a client would then work as the default user.
 func Credentials(user, password string) (cleanUser, cleanPassword string) {
 	return cmp.Or(Clean(user), user), cmp.Or(Clean(password), password)
 }

@@ -34,8 +34,8 @@ type connection struct {
 	server      *stream       // nil before dialing
 	route       routing.Route // of server
 	greeted     bool          // server got the hello
-	hurries     bool          // the hello of this dial is Greeting.Hurry
-	hurryFailed bool          // the last dial has failed, and its hello was Greeting.Hurry
+	hurries     bool          // this dial asks the peer to skip the initial delay of its app's probe
+	hurryFailed bool          // the last dial has failed, and had asked for that
 	exchange
 
 	phase          phase

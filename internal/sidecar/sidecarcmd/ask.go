@@ -25,7 +25,8 @@ var subcommands = []struct{ name, about string }{
 	{"stopped", "Reports that the workload has stopped, so that a hand-over does not wait for the stop budget."},
 }
 
-func isSubcommand(word string) bool { return slices.Contains(subcommandNames(), word) }
+// isRequest reports whether a subcommand sends one request to a running sidecar. await does more.
+func isRequest(word string) bool { return slices.Contains(subcommandNames(), word) }
 
 func subcommandNames() []string {
 	names := make([]string, 0, len(subcommands))

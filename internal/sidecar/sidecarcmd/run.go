@@ -57,7 +57,7 @@ func keepErrorReadable(ctx context.Context, stderr io.Writer) {
 func dispatch(
 	ctx context.Context, info httpapi.Build, args, env []string, stdout io.Writer, stderr *logging.Writer,
 ) error {
-	if len(args) > 0 && isSubcommand(args[0]) {
+	if len(args) > 0 && isRequest(args[0]) {
 		return askSidecar(ctx, args[0], args[1:], env, stdout)
 	}
 	if len(args) > 0 && args[0] == awaitCommand {

@@ -28,8 +28,8 @@ const (
 	offered
 )
 
-// offers writes this candidate's offer to take over, and reads those of the others. An offer is a
-// key on any one node. It expires, so a standby that crashes or freezes soon stops offering.
+// offers says that a standby can take over, and reads whether one does. All standbys share one key,
+// and write it to any one node. It expires, so a standby that crashes or freezes soon stops offering.
 type offers struct {
 	nodes             []redlock.Node
 	keys              redlock.Keys
@@ -63,7 +63,7 @@ func newOffers(locker *redlock.Locker, name string) *offers {
 	}
 }
 
-// offer keeps or withdraws this candidate's offer. Each interval it writes to the next node, so the
+// offer keeps or withdraws the shared offer. Each interval it writes to the next node, so the
 // load does not grow with the number of nodes. The key outlasts one failed node.
 func (o *offers) offer(now time.Duration, wanted bool) {
 	ignore := func(redlock.Reply, error) {} // the candidate reports the errors of nodes

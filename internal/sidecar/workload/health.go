@@ -76,7 +76,7 @@ func (h *Health) Failing() bool {
 	return h.failed > 0
 }
 
-// Verdicts counts the failed checks after which the app was unhealthy.
+// Verdicts grows with each failed check while the app is unhealthy, and not only when it becomes so.
 func (h *Health) Verdicts() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
