@@ -35,10 +35,19 @@ func (i *injector) install() corev1.Container {
 func (i *injector) wrapCommand() {
 	guard := []string{podview.ToolPath, "exec", "--sidecar=" + i.url(), "--wait=" + i.Set.Wait, "--"}
 	i.App.Command = slices.Concat(guard, i.Command)
+	i.nameLogLevel()
 	i.nameStopSignal()
 	i.wrapProbes()
 	mountTool(i.App)
 	i.Explain("command of container %s runs under podlease exec", i.App.Name)
+}
+
+// nameLogLevel gives podlease exec the sidecar's level, unless the container has its own.
+func (i *injector) nameLogLevel() {
+	level := i.Set.Value(annotations.LogLevel)
+	if level != "" && !slices.ContainsFunc(i.App.Env, func(e corev1.EnvVar) bool { return e.Name == variables.LogLevel }) {
+		i.App.Env = append(i.App.Env, corev1.EnvVar{Name: variables.LogLevel, Value: level})
+	}
 }
 
 func (i *injector) nameStopSignal() {

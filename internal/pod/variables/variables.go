@@ -12,6 +12,7 @@ const (
 	GracePeriod       = "PODLEASE_GRACE_PERIOD"        // sidecar
 	Injected          = "PODLEASE_INJECTED"            // sidecar
 	Listen            = "PODLEASE_LISTEN"              // sidecar
+	LogLevel          = "PODLEASE_LOG_LEVEL"           // exec
 	OnIneligible      = "PODLEASE_ON_INELIGIBLE"       // sidecar
 	OnRetire          = "PODLEASE_ON_RETIRE"           // sidecar
 	OrdersFile        = "PODLEASE_ORDERS_FILE"         // sidecar
