@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -33,17 +32,8 @@ type workloadName struct {
 // parseWorkloadName reads KIND/NAME or KIND NAME, with the spellings of kubectl.
 func parseWorkloadName(args []string) (workloadName, error) {
 	text := strings.Join(args, "/")
-	kind, name, _ := strings.Cut(text, "/")
-	apps, batch := appsv1.SchemeGroupVersion.WithResource, batchv1.SchemeGroupVersion.WithResource
-	for short, k := range map[string]schema.GroupVersionResource{
-		"deploy": apps("deployments"), "sts": apps("statefulsets"), "ds": apps("daemonsets"),
-		"cj": batch("cronjobs"), "job": batch("jobs"),
-	} {
-		word := strings.TrimSuffix(strings.ToLower(kind), "."+k.Group)
-		if slices.Contains([]string{short, k.Resource, strings.TrimSuffix(k.Resource, "s")}, word) &&
-			len(validation.IsDNS1123Subdomain(name)) == 0 {
-			return workloadName{k, name}, nil
-		}
+	if kind, name, ok := cluster.ParseWorkload(text); ok {
+		return workloadName{kind, name}, nil
 	}
 	return workloadName{}, &settings.Error{Text: fmt.Sprintf("adopt: %q is not a workload: want KIND/NAME, such as "+
 		"deployment/orders, with the kind deployment, statefulset, daemonset, cronjob or job; or --filename",

@@ -20,7 +20,7 @@ func (t *tool) demoCommand() *cobra.Command {
 			"Each new term has its cause, and the time for which no candidate was active:\n" +
 			"  hand-over  the holder stepped down, and released the lock\n" +
 			"  fail-over  the holder crashed, and its lease expired\n" +
-			"  take-over  the term ended for another reason, for example because too few nodes answered",
+			"  take-over  the term ended for another reason, for example because too few Redis nodes answered",
 		Example: t.examples(
 			[2]string{"demo", "runs until Ctrl-C"},
 			[2]string{"demo --once", "ends after one election, one hand-over and one crash"},

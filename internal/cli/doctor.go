@@ -23,14 +23,14 @@ have no right to run is reported as "not checked".
 
 With --redis, the command examines only the Redis nodes. It connects to them itself, and
 checks their round trip, eligibility, uptime, permissions and clock. For a moment, it holds a
-lock with a random name on each node.
+lock with a random name on each Redis node.
 
 Exit codes:
   0  no problem
   1  warnings, or another error
   2  wrong settings
   3  new Pods do not start, too few Redis nodes answer, or two Pods could be active at once;
-     with --redis: a node is ineligible or does not answer`
+     with --redis: a Redis node is ineligible or does not answer`
 
 type doctorOptions struct {
 	clusterOptions
@@ -122,7 +122,7 @@ func (d diagnosis) writeTable(w io.Writer) error {
 		writeChecks(w, node.Checks)
 	}
 	if len(d.Nodes) > 0 {
-		fmt.Fprintln(w, "all nodes together")
+		fmt.Fprintln(w, "all Redis nodes together")
 	}
 	writeChecks(w, d.Set)
 	_, err := fmt.Fprintf(w, "verdict: %s\n", word(d.Verdict))

@@ -25,8 +25,10 @@ The Pods here are paused all the same.`
 
 func (t *tool) pauseCommand() *cobra.Command {
 	return t.changeCommand(&cobra.Command{
-		Use: "pause [flags] NAME", Short: "pause all Pods of a lock or workload, so that none is active",
-		Long: "Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the\n" +
+		Use: "pause [flags] NAME", Short: "stop the app: no Pod of a lock or workload is active until resume",
+		Long: "Stops the app: the active Pod ends its term, and no standby takes over. With the mode ask, only the\n" +
+			"task that asks stops.\n\n" +
+			"Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the\n" +
 			"ConfigMap " + pauses.ConfigMap + ". Then no Pod is active until you run podlease resume.\n" + pauseRights +
 			"\n\n" + pauseShared,
 		Example: t.examples([2]string{"pause web", "the workload web in the current namespace"}),
@@ -105,6 +107,10 @@ func (t *tool) resumeWithoutPods(
 	ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string, notFound error,
 ) error {
 	found, err := k.FindPauses(ctx, scope, name)
+	if _, workload, ok := cluster.ParseWorkload(name); ok && len(found) == 0 &&
+		(err == nil || apierrors.IsForbidden(err)) {
+		found, err = k.FindPauses(ctx, scope, workload)
+	}
 	switch {
 	case err != nil && !apierrors.IsForbidden(err):
 		return err

@@ -28,7 +28,7 @@ Without NAME, the Redis user needs the permission +scan.
 
 Exit codes:
   0  success
-  1  with --redis: fewer than a quorum of the nodes answer and are eligible; or another error
+  1  with --redis: fewer than a quorum of the Redis nodes answer and are eligible; or another error
   2  wrong settings`
 
 // Values of --output.
@@ -79,6 +79,12 @@ func (t *tool) statusCommand() *cobra.Command {
 		flags.Duration(&opt.interval, 2*time.Second, settings.Flag{
 			Name: "interval", Usage: "the time between two outputs with --watch", Allowed: intervalAllowed,
 		})
+		flags.Group("In Kubernetes", "namespace", "all-namespaces", "context", "kubeconfig")
+		flags.Group("The output", "output", "watch", "interval")
+		flags.Group("Outside Kubernetes", "redis")
+		flags.RareGroup("Credentials", "username", "username-file", "password-file")
+		flags.RareGroup("TLS", "tls-ca-file", "tls-cert-file", "tls-key-file", "tls-server-name")
+		flags.RareGroup("Settings of the candidates", "key-prefix", "bare-key", "quarantine", "allow-unfit-nodes")
 		return func(ctx context.Context, args []string) error { return t.status(ctx, flags, &opt, args) }
 	})
 	return t.completeNames(c, &opt.clusterOptions)
@@ -126,7 +132,7 @@ func (o *statusOptions) source(flags *settings.Flags, names []string) (
 	for _, name := range names {
 		if plaintext.HidePasswords(name) != name { // the report would show it
 			return nil, nil, &settings.Error{Text: fmt.Sprintf(
-				"status: %q is a URL with a password: want the name of a lock; use --redis and --password-file for nodes",
+				"status: %q is a URL with a password: want the name of a lock; use --redis and --password-file for Redis nodes",
 				plaintext.Redact(name))}
 		}
 	}

@@ -81,6 +81,9 @@ func holderOf(l cluster.Lock) string {
 	if l.FencingToken != 0 {
 		text += fmt.Sprintf(", fencing token %d", l.FencingToken)
 	}
+	if l.Machine != "" {
+		text += ", on machine " + l.Machine
+	}
 	if !l.HolderKnown {
 		text += ", according to its label"
 	}

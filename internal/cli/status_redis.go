@@ -130,7 +130,7 @@ func (r redisReport) problem() error {
 		case q.Answered < q.Needed:
 			return fmt.Errorf("lock %s: no quorum: %s", l.Lock.Lock, answered(q))
 		case q.Answered-q.Ineligible < q.Needed && !r.allowIneligible:
-			return fmt.Errorf("lock %s: no quorum: %s: a lease needs %d eligible nodes: "+
+			return fmt.Errorf("lock %s: no quorum: %s: a lease needs %d eligible Redis nodes: "+
 				"fix the nodes, or add --allow-unfit-nodes if the candidates have it", l.Lock.Lock, answered(q), q.Needed)
 		}
 	}
@@ -139,7 +139,7 @@ func (r redisReport) problem() error {
 
 func (r redisReport) writeTable(w io.Writer) error {
 	if len(r.Locks) == 0 {
-		_, err := fmt.Fprintln(w, "the nodes have no locks")
+		_, err := fmt.Fprintln(w, "the Redis nodes have no locks")
 		return err
 	}
 	for i, l := range r.Locks {
@@ -162,9 +162,9 @@ func (r redisReport) writeTable(w io.Writer) error {
 func heldBy(l redischeck.Lock) string {
 	switch q := l.Quorum; {
 	case l.Holder != "":
-		return fmt.Sprintf("held by %s, %d of %d nodes", l.Holder, q.Held, q.Size)
+		return fmt.Sprintf("held by %s, %d of %d Redis nodes", l.Holder, q.Held, q.Size)
 	case l.NeverExpires:
-		return fmt.Sprintf("not available: its key never expires, %d of %d nodes; "+
+		return fmt.Sprintf("not available: its key never expires, %d of %d Redis nodes; "+
 			"find out which program wrote the key, and delete it if no program needs it", q.Held, q.Size)
 	case l.HolderKnown:
 		return "no holder, " + answered(q)
@@ -174,7 +174,7 @@ func heldBy(l redischeck.Lock) string {
 }
 
 func answered(q redischeck.VoteCount) string {
-	text := fmt.Sprintf("%d of %d nodes answered", q.Answered, q.Size)
+	text := fmt.Sprintf("%d of %d Redis nodes answered", q.Answered, q.Size)
 	if q.Ineligible > 0 {
 		text += fmt.Sprintf(", %d of them ineligible", q.Ineligible)
 	}
@@ -218,7 +218,7 @@ func writeNodes(w io.Writer, votes []redischeck.LockOnNode) error {
 func writeIneligible(w io.Writer, votes []redischeck.LockOnNode) {
 	for _, v := range votes {
 		if v.Ineligible != "" {
-			fmt.Fprintf(w, "  node %s is ineligible: %s\n", v.Node, v.Ineligible)
+			fmt.Fprintf(w, "  Redis node %s is ineligible: %s\n", v.Node, v.Ineligible)
 		}
 	}
 }
@@ -227,12 +227,12 @@ func writeIneligible(w io.Writer, votes []redischeck.LockOnNode) {
 func writeQuarantine(w io.Writer, l redischeck.Lock) {
 	for _, v := range l.Nodes {
 		if v.QuarantineMs > 0 {
-			fmt.Fprintf(w, "  node %s is in quarantine for %v more, because it has just started\n",
+			fmt.Fprintf(w, "  Redis node %s is in quarantine for %v more, because it has just started\n",
 				v.Node, time.Duration(v.QuarantineMs)*time.Millisecond)
 		}
 	}
 	if q := l.Quorum; q.Answered >= q.Needed && q.Answered-q.InQuarantine < q.Needed {
-		fmt.Fprintf(w, "  a new lease needs %d nodes that are not in quarantine\n", q.Needed)
+		fmt.Fprintf(w, "  a new lease needs %d Redis nodes that are not in quarantine\n", q.Needed)
 	}
 }
 

@@ -70,54 +70,55 @@ var lockStates = map[string]struct {
 	code         int
 }{
 	"held, all counters equal": {
-		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {"a", 7}}, heading: "held by a, 3 of 3 nodes, fencing token 7",
+		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {"a", 7}}, heading: "held by a, 3 of 3 Redis nodes, fencing token 7",
 		holder: "a", known: true, token: 7, bound: 7,
 	},
 	"held, one counter ahead after a failed attempt": {
-		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {"a", 12}}, heading: "held by a, 3 of 3 nodes, fencing token 7",
+		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {"a", 12}}, heading: "held by a, 3 of 3 Redis nodes, fencing token 7",
 		holder: "a", known: true, token: 7, bound: 7,
 	},
 	"held, the counter of another owner's node ahead": {
-		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {"b", 12}}, heading: "held by a, 2 of 3 nodes, fencing token 7",
+		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {"b", 12}}, heading: "held by a, 2 of 3 Redis nodes, fencing token 7",
 		holder: "a", known: true, token: 7, bound: 7,
 	},
 	"held, counters differ": {
 		nodes:   []nodeKeys{{"a", 7}, {"a", 8}, {"", 8}},
-		heading: "held by a, 2 of 3 nodes, the next fencing token is larger than 8",
+		heading: "held by a, 2 of 3 Redis nodes, the next fencing token is larger than 8",
 		holder:  "a", known: true, bound: 8,
 	},
 	"held without a counter": {
-		nodes: []nodeKeys{{"a", 0}, {"a", 0}, {"a", 0}}, heading: "held by a, 3 of 3 nodes", holder: "a", known: true,
+		nodes: []nodeKeys{{"a", 0}, {"a", 0}, {"a", 0}}, heading: "held by a, 3 of 3 Redis nodes", holder: "a", known: true,
 	},
 	"held, one node is down": {
-		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {down, 0}}, heading: "held by a, 2 of 3 nodes, fencing token 7",
+		nodes: []nodeKeys{{"a", 7}, {"a", 7}, {down, 0}}, heading: "held by a, 2 of 3 Redis nodes, fencing token 7",
 		holder: "a", known: true, token: 7, bound: 7,
 	},
 	"free, one counter ahead": {
 		nodes:   []nodeKeys{{"", 7}, {"", 7}, {"", 12}},
-		heading: "no holder, 3 of 3 nodes answered, the next fencing token is larger than 7",
+		heading: "no holder, 3 of 3 Redis nodes answered, the next fencing token is larger than 7",
 		known:   true, bound: 7,
 	},
 	"free, one node is down": {
 		nodes:   []nodeKeys{{"", 7}, {"", 7}, {down, 0}},
-		heading: "no holder, 2 of 3 nodes answered, the next fencing token is larger than 7",
+		heading: "no holder, 2 of 3 Redis nodes answered, the next fencing token is larger than 7",
 		known:   true, bound: 7,
 	},
 	"one vote, one node is down": {
 		nodes:   []nodeKeys{{"a", 7}, {"", 7}, {down, 0}},
-		heading: "holder unknown, 2 of 3 nodes answered, the next fencing token is larger than 7",
+		heading: "holder unknown, 2 of 3 Redis nodes answered, the next fencing token is larger than 7",
 		bound:   7,
 	},
 	"votes are split": {
 		nodes:   []nodeKeys{{"a", 7}, {"bb", 7}, {"", 7}},
-		heading: "no holder, 3 of 3 nodes answered, the next fencing token is larger than 7",
+		heading: "no holder, 3 of 3 Redis nodes answered, the next fencing token is larger than 7",
 		known:   true, bound: 7,
 	},
 	"fewer than a quorum answer": {
-		nodes: []nodeKeys{{"", 7}, {down, 0}, {down, 0}}, heading: "holder unknown, 1 of 3 nodes answered", code: 1,
+		nodes: []nodeKeys{{"", 7}, {down, 0}, {down, 0}}, heading: "holder unknown, 1 of 3 Redis nodes answered", code: 1,
 	},
 	"two of four do not answer": {
-		nodes: []nodeKeys{{"", 7}, {"", 7}, {down, 0}, {down, 0}}, heading: "holder unknown, 2 of 4 nodes answered", code: 1,
+		nodes: []nodeKeys{{"", 7}, {"", 7}, {down, 0}, {down, 0}}, heading: "holder unknown, 2 of 4 Redis nodes answered",
+		code: 1,
 	},
 }
 

@@ -26,7 +26,8 @@ func (w *nodeWatch) events(now time.Duration, nodes []redlock.NodeStatus, since 
 	events := append(w.stallEvent(now), w.quorumEvent(nodes, since, holding)...)
 	for _, n := range nodes {
 		if n.Unfit != "" && !w.ineligible[n.Name] {
-			events = append(events, Event{Kind: NodeUnfit, Message: fmt.Sprintf("node %s is ineligible: %s", n.Name, n.Unfit)})
+			events = append(events, Event{Kind: NodeUnfit, Message: fmt.Sprintf("Redis node %s is ineligible: %s", n.Name,
+				n.Unfit)})
 		}
 		w.ineligible[n.Name] = n.Unfit != ""
 	}
@@ -44,11 +45,11 @@ func (w *nodeWatch) quorumEvent(nodes []redlock.NodeStatus, since time.Duration,
 	switch {
 	case !w.quorumLost && silence > patience:
 		w.quorumLost = true
-		text := fmt.Sprintf("fewer than %d of %d nodes answer", quorum, size) + failures(nodes)
+		text := fmt.Sprintf("fewer than %d of %d Redis nodes answer", quorum, size) + failures(nodes)
 		return []Event{{Kind: RedisQuorumLost, Message: text}}
 	case w.quorumLost && since >= 0 && since <= patience:
 		w.quorumLost = false
-		text := fmt.Sprintf("at least %d of %d nodes answer again", quorum, size)
+		text := fmt.Sprintf("at least %d of %d Redis nodes answer again", quorum, size)
 		return []Event{{Kind: RedisQuorumRegained, Message: text}}
 	}
 	return nil
@@ -60,9 +61,9 @@ func failures(nodes []redlock.NodeStatus) string {
 	for _, n := range nodes {
 		switch {
 		case n.Err != nil:
-			b.WriteString("; " + cut(n.Err.Error(), maxNodeText))
+			b.WriteString("; Redis " + cut(n.Err.Error(), maxNodeText)) // a NodeError begins with "node"
 		case !n.Up:
-			b.WriteString("; node " + cut(n.Name, maxNodeText) + ": no reply yet")
+			b.WriteString("; Redis node " + cut(n.Name, maxNodeText) + ": no reply yet")
 		}
 	}
 	return cut(b.String(), maxNodesText)

@@ -106,7 +106,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: 'Most sidecars do not reach Redis node {{`{{ $labels.node }}`}}.'
-        description: Leases continue as long as a majority of the nodes works. Repair the node before another one fails.
+        description: Leases continue as long as a majority of the Redis nodes works. Repair this one before another one fails.
         runbook_url: {{ $runbook }}#redis-node-down
     - alert: PodleaseRedisPodStranded
       expr: max by (redis_pod, machine) (podlease_redis_pod_stranded) > 0
@@ -134,7 +134,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: 'Redis node {{`{{ $labels.node }}`}} is ineligible: its votes do not count.'
-        description: The node is a replica, belongs to a Redis Cluster, can evict keys, or is listed twice.
+        description: The Redis node is a replica, belongs to a Redis Cluster, can evict keys, or is listed twice.
         runbook_url: {{ $runbook }}#redis-node-ineligible
     - alert: PodleaseLabelOutOfSync
       expr: podlease_label_in_sync == 0

@@ -7,7 +7,7 @@ tests:
   set: {quorums.default.nodes: ["a:6379"]}
   asserts:
   - matchRegexRaw: {pattern: "WARNING: it has no Secret"}
-  - matchRegexRaw: {pattern: "WARNING: one node"}
+  - matchRegexRaw: {pattern: "WARNING: one Redis node"}
 - it: say that passwords cross the network in clear text
   asserts:
   - matchRegexRaw: {pattern: "clear text.*quorums.default.deploy.tls.enabled=true"}
@@ -17,7 +17,7 @@ tests:
 - it: warn about an even number of nodes
   set: {quorums.default.deploy.replicas: 4}
   asserts:
-  - matchRegexRaw: {pattern: "WARNING: an even number of nodes"}
+  - matchRegexRaw: {pattern: "WARNING: an even number of Redis nodes"}
 - it: warn about default times that no Pod can use
   set: {sidecar.ttl: 60s}
   asserts:

@@ -79,7 +79,7 @@ func (q QuorumSettings) keyOf(node nodes.Node, f secretFile) string {
 func (i *injector) credentialArgs() []string {
 	args, unused := i.settings.Quorums[i.Set.Quorum].secretArgs()
 	if len(unused) > 0 {
-		i.Warn("no node of quorum %q uses the key %s of its Secret: "+
+		i.Warn("no Redis node of quorum %q uses the key %s of its Secret: "+
 			"begin the key with the HOST or HOST_PORT of a node", i.Set.Quorum, unused[0])
 	}
 	return args

@@ -18,7 +18,7 @@ func (p *Plan) checkPod() {
 	spec := field.NewPath("spec")
 	if p.Pod.Spec.HostNetwork {
 		p.refuse(spec.Child("hostNetwork"), true,
-			"the Pod would share its ports and the loopback interface with the node: set it to false")
+			"the Pod would share its ports and the loopback interface with the machine: set it to false")
 	}
 	if isWindows(&p.Pod.Spec) {
 		p.refuse(spec.Child("os", "name"), "windows", "the sidecar runs on Linux only")

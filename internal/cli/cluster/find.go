@@ -3,9 +3,12 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
@@ -37,8 +40,28 @@ func (e *NotFoundError) Error() string {
 // the given name. The error is a *NotFoundError if there is no such lock.
 //
 // If the scope has no namespace, Find uses the part of the name before the first slash. If the name
-// has no slash, Find uses the namespace of the kubeconfig's context.
+// has no slash, Find uses the namespace of the kubeconfig's context. A name that finds nothing
+// that way may be KIND/NAME, as for kubectl.
 func (c *Cluster) Find(ctx context.Context, scope Scope, name string) ([]Candidate, error) {
+	found, err := c.find(ctx, scope, name, named)
+	kind, workload, ok := ParseWorkload(name)
+	// Most users may not list Pods in a namespace such as "deployment". After any other error, that
+	// namespace may have the lock, and a command must not change another one.
+	if _, missing := errors.AsType[*NotFoundError](err); !ok || !missing && !apierrors.IsForbidden(err) {
+		return found, err
+	}
+	found, err = c.find(ctx, scope, workload, func(candidates []Candidate, name string) []Candidate {
+		return sharingALock(candidates, func(c Candidate) bool { return c.belongsTo(kind, name) })
+	})
+	if missing, ok := errors.AsType[*NotFoundError](err); ok {
+		missing.Name = name
+	}
+	return found, err
+}
+
+func (c *Cluster) find(
+	ctx context.Context, scope Scope, name string, named func([]Candidate, string) []Candidate,
+) ([]Candidate, error) {
 	namespace := c.namespaceOf(scope, name)
 	candidates, err := c.Candidates(ctx, namespace)
 	if err != nil || name == "" {
@@ -70,10 +93,17 @@ func (c *Cluster) namespaceOf(scope Scope, name string) string {
 // named returns the candidates of the locks that match a name. The name can be the name of the lock
 // or of a workload, with or without the namespace.
 func named(candidates []Candidate, name string) []Candidate {
+	return sharingALock(candidates, func(c Candidate) bool {
+		names := []string{c.Lock, c.Workload}
+		return slices.Contains(names, name) || slices.Contains(names, c.Namespace+"/"+name)
+	})
+}
+
+// sharingALock returns all candidates of the locks in which one candidate matches.
+func sharingALock(candidates []Candidate, matches func(Candidate) bool) []Candidate {
 	locks := map[string]bool{}
 	for _, c := range candidates {
-		if slices.Contains([]string{c.Lock, c.Workload}, name) ||
-			slices.Contains([]string{c.Lock, c.Workload}, c.Namespace+"/"+name) {
+		if matches(c) {
 			locks[c.Lock] = true
 		}
 	}

@@ -18,6 +18,8 @@ type Lock struct {
 	Lock string `json:"lock"`
 	// Holder is the active Pod as namespace/name, or the identity of another holder, or empty.
 	Holder string `json:"holder"`
+	// Machine is that of the holder's Pod, if it is one of the candidates.
+	Machine string `json:"machine,omitempty"`
 	// HolderKnown is false if Holder rests on the labels of Pods whose sidecars have not answered.
 	HolderKnown bool `json:"holderKnown"`
 	// Since is when the active Pod became active, if that is known.
@@ -76,6 +78,11 @@ func Locks(candidates []Candidate, answers []Answer) []Lock {
 			l.setHolder(candidates[i], answers[i])
 		}
 		l.checkHolder()
+		for _, c := range candidates[start:end] {
+			if c.ID() == l.Holder {
+				l.Machine = c.Spec.NodeName
+			}
+		}
 		l.HolderKnown = l.Silent() == 0 || l.isConfirmed(candidates[start:end], answers[start:end])
 		locks, start = append(locks, l), end
 	}

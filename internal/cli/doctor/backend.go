@@ -78,7 +78,7 @@ func (p backend) notReady() string {
 		return ""
 	}
 	return cmp.Or(p.notStarted(), p.unreadyContainer(), p.closedGate(),
-		joined("its node does not report it as Ready", ready.Reason, ready.Message))
+		joined("its machine does not report it as Ready", ready.Reason, ready.Message))
 }
 
 func (p backend) unreadyContainer() string {

@@ -38,7 +38,7 @@ func (e *examination) nodeLists(context.Context) (success string, err error) {
 		if lists := conflictAmong(byQuorum[quorum]); lists != "" && !found {
 			e.report(nodeListsDiffer, redischeck.Unfit,
 				"go back to the old list, or scale the workloads with the old list to 0, and then up again",
-				"quorum %q has changed by more than one node, so Pods with the old list cannot be replaced: %s",
+				"quorum %q has changed by more than one Redis node, so Pods with the old list cannot be replaced: %s",
 				quorum, lists)
 		}
 	}

@@ -111,8 +111,8 @@ var causes = map[string]func(s *shop){
 		s.unready(corev1.ContainerStatus{Ready: true})
 		s.a.Spec.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: annotations.CommandWorks}}
 	},
-	"its node does not report it as Ready": func(s *shop) { s.unready(corev1.ContainerStatus{Ready: true}) },
-	"shop/a (it is being deleted)":         func(s *shop) { s.a.DeletionTimestamp = &metav1.Time{} },
+	"its machine does not report it as Ready": func(s *shop) { s.unready(corev1.ContainerStatus{Ready: true}) },
+	"shop/a (it is being deleted)":            func(s *shop) { s.a.DeletionTimestamp = &metav1.Time{} },
 	`shop/a has no TCP port with the name "htp"`: func(s *shop) {
 		s.service.Spec.Ports = []corev1.ServicePort{{Protocol: "TCP", TargetPort: intstr.FromString("htp")}}
 	},

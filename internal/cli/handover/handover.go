@@ -158,7 +158,7 @@ func (r Request) await(ctx context.Context, before pods) error {
 	switch result, holder := all.outcomeAfter(former); {
 	case result == notBegun:
 		return fmt.Errorf("pod %v is still active after %v: its sidecar steps down when the kubelet shows it the "+
-			"annotation: check the Pod's node, and that the sidecar has --podinfo-dir", former, r.Timeout)
+			"annotation: check the Pod's machine, and that the sidecar has --podinfo-dir", former, r.Timeout)
 	case result == vacant:
 		return fmt.Errorf("no Pod is active after %v (%s): run podlease status", r.Timeout, all.reasons())
 	case result == returned && before.hasNoStandby():

@@ -183,7 +183,8 @@ func (e *examination) latency(ctx context.Context, first reply) (fastest reply) 
 		middle.Round(time.Microsecond), worst.Round(time.Microsecond))
 	if worst > e.lease.NodeTimeout/2 {
 		e.health.add("reachable", Warning, found, fmt.Sprintf(
-			"the longest is more than half of the node timeout %v: use a nearer node or a longer TTL", e.lease.NodeTimeout))
+			"the longest is more than half of the node timeout %v: use a nearer Redis node or a longer TTL",
+			e.lease.NodeTimeout))
 		return fastest
 	}
 	e.health.add("reachable", Fit, found, "")
@@ -218,15 +219,17 @@ func (e *examination) quarantine(first reply) {
 	switch up, left := first.Uptime, first.quarantineLeft(e.lease.Quarantine); {
 	case e.lease.Quarantine == 0:
 		e.health.add(QuarantineCheck, Warning, "the quarantine is off",
-			"turn it on: otherwise a node that restarts without its keys can grant a lock that another candidate still holds")
+			"turn it on: otherwise a Redis node that restarts without its keys can grant a lock that "+
+				"another candidate still holds")
 	case up < 0:
 		e.health.add(QuarantineCheck, Warning, "the user may not run INFO, so the uptime is unknown",
-			"allow the user to run INFO (+info): otherwise the node grants a new lease only on a connection that is older "+
+			"allow the user to run INFO (+info): otherwise the Redis node grants a new lease only on a "+
+				"connection that is older "+
 				"than the quarantine")
 	case left > 0:
 		e.health.add(QuarantineCheck, Warning,
 			fmt.Sprintf("up for %v, less than the quarantine of %v", up, e.lease.Quarantine),
-			fmt.Sprintf("wait: the node grants new leases in %v", left))
+			fmt.Sprintf("wait: the Redis node grants new leases in %v", left))
 	default:
 		e.health.add(QuarantineCheck, Fit, fmt.Sprintf("up for %v", up), "")
 	}
@@ -363,14 +366,14 @@ func (d *Diagnosis) checkSet(lease LeaseSettings) {
 func (d *Diagnosis) number() {
 	size, needed := len(d.Nodes), redlock.Quorum(len(d.Nodes))
 	verdict, advice := Fit, ""
-	found := fmt.Sprintf("%d nodes, of which %d may fail", size, size-needed)
+	found := fmt.Sprintf("%d Redis nodes, of which %d may fail", size, size-needed)
 	switch {
 	case size == 1:
-		verdict, found = Warning, "one node: while it is down, no candidate is active"
-		advice = "use three nodes, which tolerate one failure"
+		verdict, found = Warning, "one Redis node: while it is down, no candidate is active"
+		advice = "use three Redis nodes, which tolerate one failure"
 	case size%2 == 0:
 		verdict, found = Warning, fmt.Sprintf("%s, as with %d", found, size-1)
-		advice = fmt.Sprintf("use %d or %d nodes: an even number tolerates no more failures than one node fewer",
+		advice = fmt.Sprintf("use %d or %d Redis nodes: an even number tolerates no more failures than one node fewer",
 			size-1, size+1)
 	}
 	failed := 0
@@ -385,7 +388,7 @@ func (d *Diagnosis) number() {
 	}
 	if size-failed < needed {
 		verdict = Unfit
-		advice = fmt.Sprintf("fix the errors above: no candidate is active with fewer than %d working nodes", needed)
+		advice = fmt.Sprintf("fix the errors above: no candidate is active with fewer than %d working Redis nodes", needed)
 	}
 	d.check("number", verdict, found, advice)
 }
@@ -432,7 +435,7 @@ func (d *Diagnosis) clocks(lease LeaseSettings) {
 		return
 	}
 	spread := slices.Max(offsets) - slices.Min(offsets)
-	found := fmt.Sprintf("the nodes' clocks are within %v", spread.Round(time.Millisecond))
+	found := fmt.Sprintf("the Redis nodes' clocks are within %v", spread.Round(time.Millisecond))
 	switch {
 	case lease.Quarantine > 0 && spread > lease.Quarantine:
 		d.check("clocks", Unfit, found,

@@ -222,7 +222,7 @@ func scanError(ctx context.Context, node *redisnode.Node, names Names, err error
 			return fmt.Errorf("list the locks: %w", err)
 		}
 	}
-	return fmt.Errorf("list the locks at node %s: %s: name the locks, or give the user the permission +scan",
+	return fmt.Errorf("list the locks at Redis node %s: %s: name the locks, or give the user the permission +scan",
 		node.Name(), plaintext.Reply(err.Error()))
 }
 

@@ -40,7 +40,7 @@ func Open(configs []redisnode.Config) (*Nodes, error) {
 		node, err := redisnode.New(cfg)
 		if err != nil {
 			n.Close()
-			return nil, fmt.Errorf("node %s: %w", cfg.Name, err)
+			return nil, fmt.Errorf("Redis node %s: %w", cfg.Name, err)
 		}
 		n.nodes = append(n.nodes, node)
 	}

@@ -42,7 +42,7 @@ func (l *Lease) AddFlags(f *Flags) {
 	f.String(&l.Lock, "", Flag{Name: "lock", Usage: "the name of the lock",
 		Default: "none, it is required", Allowed: lockAllowed})
 	f.String(&l.KeyPrefix, naming.KeyPrefix, Flag{Name: "key-prefix",
-		Usage: "begins every key and channel on the nodes", Allowed: PrintableText(MaxName)})
+		Usage: "begins every key and channel on the Redis nodes", Allowed: PrintableText(MaxName)})
 	f.Bool(&l.BareKey, false, Flag{Name: "bare-key",
 		Usage: "use the lock's name itself as the key, to share the lock with other Redlock clients"})
 	f.Enum(&l.IdleCounters, naming.KeepCounters, []string{naming.KeepCounters, naming.ExpireCounters}, Flag{
@@ -55,11 +55,12 @@ func (l *Lease) AddFlags(f *Flags) {
 	f.Duration(&l.StopBudget, 0, Flag{Name: "stop-budget",
 		Usage:   "the holder stops being active this long before another candidate can acquire the lease",
 		Default: "ttl/4", Allowed: stopAllowed})
-	f.Duration(&l.NodeTimeout, 0, Flag{Name: "node-timeout", Usage: "how long to wait for a node's reply to one command",
+	f.Duration(&l.NodeTimeout, 0, Flag{Name: "node-timeout",
+		Usage:   "how long to wait for a Redis node's reply to one command",
 		Default: "200ms, but at least ttl/50 (up to 500ms) and at most ttl/10",
 		Allowed: "a duration of at least 1ms and at most a tenth of --ttl, such as 200ms"})
 	f.Duration(&l.Quarantine, 0, Flag{Name: "quarantine",
-		Usage: "how long a restarted node grants no new lease; " +
+		Usage: "how long a restarted Redis node grants no new lease; " +
 			"the same for all candidates of a lock, and at least the longest TTL that any of them uses",
 		Default: "the larger of ttl and 30s, plus 1s", Allowed: quarantineAllowed})
 }
@@ -136,7 +137,7 @@ func (l *Lease) completeTimes(f *Flags) error {
 func (l *Lease) warnings() []string {
 	var w []string
 	if l.Quarantine == 0 {
-		w = append(w, "the quarantine is off: a node that restarts without its data grants the lease again at once, "+
+		w = append(w, "the quarantine is off: a Redis node that restarts without its data grants the lease again at once, "+
 			"so two candidates can be active: set --quarantine")
 	}
 	if l.Unsafe {

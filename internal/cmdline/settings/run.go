@@ -24,7 +24,7 @@ func (r *Run) AddFlags(f *Flags) {
 			"a run that has succeeded once does not begin again",
 		Default: "none: the work may run any number of times", Allowed: naming.RunIDAllowed})
 	f.Duration(&r.KeepFor, 24*time.Hour, Flag{Name: "keep-for",
-		Usage: "how long the nodes remember that the run of --run-id has succeeded", Allowed: keepForAllowed})
+		Usage: "how long the Redis nodes remember that the run of --run-id has succeeded", Allowed: keepForAllowed})
 }
 
 // Complete checks the values.

@@ -109,7 +109,7 @@ func (p *Placement) report(found []placement.Shared, pods map[string]*corev1.Pod
 		}
 		p.Events.Eventf(pod, nil, corev1.EventTypeWarning, "RedisPodsShareNode", "Compare", "%s; %s", s.Found(),
 			s.Advice())
-		p.Log.Info("redis pods share a node", "pod", s.Name, "beside", s.Beside, "node", s.Node)
+		p.Log.Info("redis pods share a machine", "pod", s.Name, "beside", s.Beside, "node", s.Node)
 	}
 	p.reported = reported
 }

@@ -42,7 +42,7 @@ func (c *File) Unusable(name string) error {
 		return fmt.Errorf("quorums.%s.sameAs: %w", name, err)
 	}
 	if len(q.SameAs) > 0 && len(q.SameAs) != len(q.Nodes) {
-		return fmt.Errorf("quorums.%s.sameAs: %d addresses cannot name the same servers as %d nodes: "+
+		return fmt.Errorf("quorums.%s.sameAs: %d addresses cannot name the same servers as %d Redis nodes: "+
 			"list each node's former address, or remove the value", name, len(q.SameAs), len(q.Nodes))
 	}
 	if q.Username != "" && !settings.IsPrintable(q.Username, settings.MaxName) {

@@ -50,7 +50,7 @@ func WayOut(a, b nodelist.List) string {
 	if !a.HasPrefixOf(b) {
 		return "go back to the old key prefix, or " + endAll
 	}
-	return "go back to the old nodes and change one node at a time, or " + endAll +
+	return "go back to the old Redis nodes and change one node at a time, or " + endAll +
 		"; if both lists name the same servers, put the old one in the quorum's sameAs in podlease's chart"
 }
 

@@ -47,7 +47,7 @@ type Controller struct {
 func (c *Controller) WatchHeartbeats(mgr ctrl.Manager) error {
 	coordination, err := coordinationclient.NewForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
 	if err != nil {
-		return fmt.Errorf("create a client for the Leases of nodes: %w", err)
+		return fmt.Errorf("create a client for the Leases of machines: %w", err)
 	}
 	c.leases.client, c.leases.log = coordination.Leases(corev1.NamespaceNodeLease), c.Log
 	return mgr.Add(&c.leases)
@@ -99,7 +99,7 @@ func (c *Controller) reconcile(ctx context.Context, node string) (ctrl.Result, e
 func (c *Controller) markable(ctx context.Context, node string) (pods []*corev1.Pod, waiting bool, err error) {
 	list := &corev1.PodList{}
 	if err := c.Cached.List(ctx, list, podcache.OnNode(node), client.UnsafeDisableDeepCopy); err != nil {
-		return nil, false, fmt.Errorf("list the Pods of node %s: %w", node, err)
+		return nil, false, fmt.Errorf("list the Pods of machine %s: %w", node, err)
 	}
 	for i := range list.Items {
 		pod := &list.Items[i]

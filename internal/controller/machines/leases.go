@@ -57,13 +57,13 @@ func (l *nodeLeases) watch(ctx context.Context) error {
 	defer cancel()
 	w, err := l.client.Watch(ctx, metav1.ListOptions{TimeoutSeconds: new(int64(watchTime.Seconds()))})
 	if err != nil {
-		return fmt.Errorf("watch the Leases of nodes: %w", err)
+		return fmt.Errorf("watch the Leases of machines: %w", err)
 	}
 	defer w.Stop()
 	for event := range w.ResultChan() {
 		lease, ok := event.Object.(*coordinationv1.Lease)
 		if !ok {
-			return fmt.Errorf("watch the Leases of nodes: %w", apierrors.FromObject(event.Object))
+			return fmt.Errorf("watch the Leases of machines: %w", apierrors.FromObject(event.Object))
 		}
 		switch {
 		case event.Type == watch.Deleted:
@@ -94,7 +94,7 @@ func (l *nodeLeases) confirm(ctx context.Context, node string) error {
 		l.forget(node)
 	case err != nil:
 		l.allowDelay(time.Now())
-		return fmt.Errorf("read the Lease of node %s: %w", node, err)
+		return fmt.Errorf("read the Lease of machine %s: %w", node, err)
 	case seen != "" && seen != lease.ResourceVersion:
 		l.recordLease(lease, true)
 	}

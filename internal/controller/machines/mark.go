@@ -64,7 +64,7 @@ func (c *Controller) markNotReady(ctx context.Context, pod *corev1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, timing.LongestWrite)
 	defer cancel()
 	node := pod.Spec.NodeName
-	message := fmt.Sprintf("podlease takes the Pod out of its Services, because node %s has missed a heartbeat "+
+	message := fmt.Sprintf("podlease takes the Pod out of its Services, because machine %s has missed a heartbeat "+
 		"and does not answer: check that machine", node)
 	patch := client.StrategicMergeFrom(pod.DeepCopy(), client.MergeFromWithOptimisticLock{})
 	for i := range pod.Status.Conditions {

@@ -32,7 +32,7 @@ func (p *planner) planCordons() {
 			p.lower[c.UID] = cmp.Or(p.lower[c.UID], nodeCordoned)
 			if c.active && p.lasted(p.cordoned[c.Spec.NodeName], cordonedTooLong) {
 				p.propose(move{cause: cordon, from: c, to: elsewhere, why: fmt.Sprintf(
-					"node %s is cordoned, and Pod %s on another node can take over", c.Spec.NodeName, elsewhere[0].Name)})
+					"machine %s is cordoned, and Pod %s on another machine can take over", c.Spec.NodeName, elsewhere[0].Name)})
 			}
 		}
 	}

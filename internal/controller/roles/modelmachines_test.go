@@ -168,9 +168,9 @@ func TestFailingMachinesDecideNoTrial(t *testing.T) {
 
 func TestATrialIsRepeatedTwice(t *testing.T) {
 	for cause, f := range map[string]fault{
-		"has missed a heartbeat":    {fatalPartition, 30 * time.Second},
-		"has lost its lease":        {partition, 8 * time.Second},
-		"as after a reboot of node": {reboot, time.Second},
+		"has missed a heartbeat":       {fatalPartition, 30 * time.Second},
+		"has lost its lease":           {partition, 8 * time.Second},
+		"as after a reboot of machine": {reboot, time.Second},
 	} {
 		for faults := 1; faults <= 3; faults++ {
 			s := newScenario(0)

@@ -38,8 +38,8 @@ const (
 
 func (i interruption) explain(c candidate) string {
 	return map[interruption]string{
-		machineSilent: "node " + c.Spec.NodeName + " has missed a heartbeat",
-		podRestarted:  "the sidecar has restarted with the app, as after a reboot of node " + c.Spec.NodeName,
+		machineSilent: "machine " + c.Spec.NodeName + " has missed a heartbeat",
+		podRestarted:  "the sidecar has restarted with the app, as after a reboot of machine " + c.Spec.NodeName,
 		termEnded:     "the Pod has lost its lease, or has stepped down",
 		neverActive:   "an old Pod has acquired the lease instead of this one",
 	}[i]

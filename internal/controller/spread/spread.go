@@ -220,7 +220,8 @@ func (s *Spreader) evict(ctx context.Context, pod *corev1.Pod, target string) (e
 	}
 	s.Log.Info("redis pod evicted", "pod", pod.Name, "node", pod.Spec.NodeName, "freeNode", target)
 	s.Events.Eventf(pod, nil, corev1.EventTypeNormal, "RedisPodMoved", "Evict",
-		"The controller evicts the Pod, because it shares node %s with another Redis Pod of its quorum, and node %s has none",
+		"The controller evicts the Pod, because it shares machine %s with another Redis Pod of its "+
+			"quorum, and machine %s has none",
 		pod.Spec.NodeName, target)
 	return true, nil
 }

@@ -269,7 +269,8 @@ func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users re
 	if accepted || len(refusals) == 0 {
 		return nil
 	}
-	return fmt.Errorf("no node accepts the users: restart the Redis Pods one by one, so that they read Secret %s: %w",
+	return fmt.Errorf("no Redis node accepts the users: restart the Redis Pods one by one, so "+
+		"that they read Secret %s: %w",
 		u.ACL, errors.Join(refusals...))
 }
 

@@ -36,9 +36,9 @@ Exit codes:
   the code of CMD, or 128+n if signal n killed it
     1  another error
     2  wrong settings
-    3  too many nodes are ineligible for a quorum
+    3  too many Redis nodes are ineligible for a quorum
    42  the lease was lost, with --on-loss=exit
-   74  CMD has succeeded, but too few nodes have recorded that, so it may run again (--run-id)
+   74  CMD has succeeded, but too few Redis nodes have recorded that, so it may run again (--run-id)
    75  the lease was not available within --wait
   126  podlease exec cannot start CMD
   127  podlease exec cannot find CMD

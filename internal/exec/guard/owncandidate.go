@@ -67,7 +67,7 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error 
 			Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: l.State, Reason: l.Reason,
 		}
 		if !a.Active && o.connecting(l.Quorum.Needed) {
-			a.State, a.Reason = election.StateContending, "asking the nodes"
+			a.State, a.Reason = election.StateContending, "asking the Redis nodes"
 		}
 		if a.RunID != "" && o.Candidate.Health().SinceQuorum < 0 {
 			if err := o.refusal(l.Quorum); err != nil {
@@ -92,7 +92,7 @@ func (o *OwnCandidate) refusal(quorum election.Quorum) error {
 	if quorum.Size-len(refusals) >= quorum.Needed {
 		return nil
 	}
-	return fmt.Errorf("the command does not start: %d of %d nodes refuse this user: %w",
+	return fmt.Errorf("the command does not start: %d of %d Redis nodes refuse this user: %w",
 		len(refusals), quorum.Size, refusals[0])
 }
 

@@ -107,9 +107,9 @@ func TestNewCandidateReportsThatItAsksTheNodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				reasons := ownReasons(t, 2, tc.trips...)
-				if reasons[0] != "asking the nodes" || !strings.HasPrefix(reasons[1], tc.then) ||
+				if reasons[0] != "asking the Redis nodes" || !strings.HasPrefix(reasons[1], tc.then) ||
 					tc.then == "" && reasons[1] != "" {
-					t.Errorf("reasons %q, want %q and then %q", reasons, "asking the nodes", tc.then)
+					t.Errorf("reasons %q, want %q and then %q", reasons, "asking the Redis nodes", tc.then)
 				}
 			})
 		})

@@ -39,7 +39,7 @@ func (o *Options) AddFlags(f *settings.Flags) {
 	o.schedule.AddFlags(f)
 	o.identity.AddNameFlags(f)
 	f.Enum(&o.fencing, "redis", []string{"redis", "off"}, settings.Flag{
-		Name: "fencing", Usage: "the source of fencing tokens: a counter on the nodes, or none",
+		Name: "fencing", Usage: "the source of fencing tokens: a counter on the Redis nodes, or none",
 	})
 	f.Priority(&o.priority)
 

@@ -49,13 +49,13 @@ type Shared struct {
 
 // Found says what is wrong.
 func (s Shared) Found() string {
-	return fmt.Sprintf("Redis Pods %s and %s run on the same node, %s: its failure costs both votes",
+	return fmt.Sprintf("Redis Pods %s and %s run on the same machine, %s: its failure costs both votes",
 		s.Beside, s.Name, s.Node)
 }
 
 // Advice says what to do.
 func (s Shared) Advice() string {
-	return fmt.Sprintf("when another node can take Pods and all other Redis Pods are Ready, "+
+	return fmt.Sprintf("when another machine can take Pods and all other Redis Pods are Ready, "+
 		"run kubectl delete pod --namespace %s %s", s.Namespace, s.Name)
 }
 
@@ -86,7 +86,7 @@ type Stranded struct{ Pod }
 
 // Found says what is wrong.
 func (s Stranded) Found() string {
-	return fmt.Sprintf("Redis Pod %s is on node %s, whose kubelet is silent: Kubernetes does not replace it",
+	return fmt.Sprintf("Redis Pod %s is on machine %s, whose kubelet is silent: Kubernetes does not replace it",
 		s.Name, s.Node)
 }
 

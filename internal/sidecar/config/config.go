@@ -172,7 +172,8 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 		Name: "readiness-gate", Usage: "also set the Pod's condition podlease.io/active",
 	})
 	f.Enum(&c.Fencing, FencingRedis, []string{FencingRedis, FencingKubernetes, FencingOff}, settings.Flag{
-		Name: "fencing", Usage: "the source of fencing tokens: a counter on the nodes, a counter in a Lease object, or none",
+		Name:  "fencing",
+		Usage: "the source of fencing tokens: a counter on the Redis nodes, a counter in a Lease object, or none",
 	})
 }
 
@@ -196,7 +197,8 @@ func (c *Config) addWorkloadFlags(f *settings.Flags) {
 	})
 	f.Enum(&c.OnIneligible, annotations.OnIneligibleExit,
 		[]string{annotations.OnIneligibleExit, annotations.OnIneligibleWait}, settings.Flag{
-			Name: "on-ineligible", Usage: "if too many nodes are ineligible at the start: exit with code 3, or be a standby",
+			Name:  "on-ineligible",
+			Usage: "if too many Redis nodes are ineligible at the start: exit with code 3, or be a standby",
 		})
 	f.Priority(&c.Priority)
 	f.Bool(&c.NativeSidecar, false, settings.Flag{

@@ -125,7 +125,7 @@ func TestWarnings(t *testing.T) {
 		"one node": {nil, []string{"--redis=d:1"}, "one Redis node"},
 		"even": {
 			nil, []string{"--redis=d:1,e:1"},
-			"an even number of nodes (2) tolerates no more failures than one node fewer: use 3 nodes",
+			"an even number of Redis nodes (2) tolerates no more failures than one node fewer: use 3 nodes",
 		},
 		"no quarantine":     {nil, []string{"--quarantine=0s"}, "quarantine is off"},
 		"unknown Pod":       {[]string{"KUBERNETES_SERVICE_HOST=10.0.0.1"}, nil, "not published"},

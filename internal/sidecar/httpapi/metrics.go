@@ -177,15 +177,15 @@ func (p *page) nodes(nodes []election.NodeState) {
 		name, help string
 		value      func(state) float64
 	}{
-		{"podlease_node_up", "Whether the node answered the last request.",
+		{"podlease_node_up", "Whether the Redis node answered the last request.",
 			func(n state) float64 { return boolean(n.Up) }},
-		{"podlease_node_fit", "Whether the node may count towards the quorum.",
+		{"podlease_node_fit", "Whether the Redis node may count towards the quorum.",
 			func(n state) float64 { return boolean(n.Unfit == "") }},
-		{"podlease_node_mature", "Whether the node may grant a new lease.",
+		{"podlease_node_mature", "Whether the Redis node may grant a new lease.",
 			func(n state) float64 { return boolean(n.Mature) }},
-		{"podlease_node_held", "Whether this candidate has a valid vote of the node.",
+		{"podlease_node_held", "Whether this candidate has a valid vote of the Redis node.",
 			func(n state) float64 { return boolean(n.Voted) }},
-		{"podlease_node_latency_seconds", "Round trip of the last request that the node answered.",
+		{"podlease_node_latency_seconds", "Round trip of the last request that the Redis node answered.",
 			func(n state) float64 { return n.Latency.Seconds() }},
 	} {
 		p.family(f.name, gauge, f.help)

@@ -157,9 +157,9 @@ func okIf(ok bool) int {
 
 func (h *ReadOnly) ready(w http.ResponseWriter, _ *http.Request) {
 	health := h.source.Health()
-	detail := "no quorum of eligible nodes has answered yet"
+	detail := "no quorum of eligible Redis nodes has answered yet"
 	if health.SinceQuorum >= 0 {
-		detail = fmt.Sprintf("a quorum of eligible nodes answered %s ago, at most %s are allowed",
+		detail = fmt.Sprintf("a quorum of eligible Redis nodes answered %s ago, at most %s are allowed",
 			rounded(health.SinceQuorum), 2*health.TTL)
 	}
 	writeChecks(w, sidecarclient.Checks{Nodes: nodeChecks(h.source.Nodes()), Asked: h.wasAsked()},

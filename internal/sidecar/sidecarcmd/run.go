@@ -97,7 +97,7 @@ Exit codes:
 %3d  clean shutdown
 %3d  another error
 %3d  wrong settings
-%3d  too many nodes are ineligible for a quorum
+%3d  too many Redis nodes are ineligible for a quorum
 %3d  lease lost, with --on-loss=exit; the app must restart, with --restarts-app
 `, exit.OK, exit.Other, exit.Settings, exit.Unfit, exit.Lost)
 }

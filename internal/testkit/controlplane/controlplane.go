@@ -98,7 +98,10 @@ func (s *Server) awaitReady(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return poll(ctx, func(ctx context.Context) error { return admin.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error() })
+	return poll(ctx, func(ctx context.Context) error {
+		return admin.RESTClient().Get().AbsPath("/readyz").Do(ctx).
+			Error()
+	})
 }
 
 func poll(ctx context.Context, try func(context.Context) error) error {

@@ -31,7 +31,8 @@ func Terms(notes []Note) (terms []Term) {
 type Overlap struct{ Earlier, Later Term }
 
 func (o Overlap) String() string {
-	return fmt.Sprintf("%s still works %v after %s has begun", o.Earlier.Writer, o.Earlier.Until-o.Later.From, o.Later.Writer)
+	return fmt.Sprintf("%s still works %v after %s has begun", o.Earlier.Writer, o.Earlier.Until-o.Later.From,
+		o.Later.Writer)
 }
 
 // Overlaps returns each pair of writers that have worked at once. Only the order of the notes counts,

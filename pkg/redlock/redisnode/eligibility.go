@@ -99,12 +99,12 @@ func (n *Node) setEligibility(e eligibility) {
 	}
 	switch {
 	case e.reason == "":
-		n.cfg.Log.Info("node is eligible again", "node", n.Name())
+		n.cfg.Log.Info("Redis node is eligible again", "node", n.Name())
 	case n.cfg.AllowUnfit:
-		logging.Warn(n.cfg.Log, "ineligible node counts because the settings allow it",
+		logging.Warn(n.cfg.Log, "ineligible Redis node counts because the settings allow it",
 			"node", n.Name(), "reason", e.reason)
 	default:
-		n.warnAboutSetup("node is ineligible", "reason", e.reason, "hint", e.hint)
+		n.warnAboutSetup("Redis node is ineligible", "reason", e.reason, "hint", e.hint)
 	}
 }
 

@@ -167,7 +167,7 @@ func (n *Node) logRefusal(failed *redlock.NodeError, err error) error {
 	}
 	if failed.Kind != n.loggedRefusal {
 		n.loggedRefusal = failed.Kind
-		logging.Warn(n.cfg.Log, "node refuses requests",
+		logging.Warn(n.cfg.Log, "Redis node refuses requests",
 			"node", n.Name(), "reason", failed.Err.Error(), "hint", failed.Hint)
 	}
 	switch {
@@ -185,12 +185,12 @@ func (n *Node) logRecovery(c *call, reply redlock.Reply) {
 	case reply.Outcome == redlock.Held && reply.PTTL == redlock.NoExpiry:
 		if n.loggedRefusal != neverExpires {
 			n.loggedRefusal = neverExpires
-			logging.Warn(n.cfg.Log, "key on node never expires", "node", n.Name(), "key", c.req.Keys.Lock,
+			logging.Warn(n.cfg.Log, "key on Redis node never expires", "node", n.Name(), "key", c.req.Keys.Lock,
 				"hint", "no Redlock client leaves such a key: find out what wrote it, and delete it if nothing holds the lock")
 		}
 	case n.loggedRefusal != "" && c.req.Op == redlock.OpTake:
 		n.loggedRefusal = ""
-		n.cfg.Log.Info("node accepts requests again", "node", n.Name())
+		n.cfg.Log.Info("Redis node accepts requests again", "node", n.Name())
 	}
 }
 

@@ -134,10 +134,10 @@ func (w *worker) connected(r dialResult) {
 	}
 	if w.loggedKind != "" {
 		w.loggedKind = ""
-		w.n.cfg.Log.Info("node is reachable again", "node", w.n.Name())
+		w.n.cfg.Log.Info("Redis node answers again", "node", w.n.Name())
 		return
 	}
-	w.n.cfg.Log.V(1).Info("node connected", "node", w.n.Name())
+	w.n.cfg.Log.V(1).Info("Redis node connected", "node", w.n.Name())
 }
 
 // lost replaces the connection. It does so at once, unless the lost connection was new and brought
@@ -149,7 +149,7 @@ func (w *worker) lost(l lostSession) {
 	w.session, w.lastErr = nil, l.reason
 	w.recheck.Stop()
 	w.idle.Stop()
-	w.n.cfg.Log.V(1).Info("connection to node lost", "node", w.n.Name(), "reason", shownError{l.reason}.Error())
+	w.n.cfg.Log.V(1).Info("connection to Redis node lost", "node", w.n.Name(), "reason", shownError{l.reason}.Error())
 	if w.tries == 0 {
 		w.connect()
 		return
@@ -165,7 +165,15 @@ func (w *worker) logUnreachable(err error) {
 		return
 	}
 	w.loggedKind = kind
-	logging.Warn(w.n.cfg.Log, "node is unreachable", "node", w.n.Name(), "reason", shownError{err}.Error(), "hint", hint)
+	message := "Redis node is reachable, but not usable"
+	switch kind {
+	case redlock.KindAuth:
+		message = "Redis node refuses the user or the password"
+	case redlock.KindConnection, redlock.KindTimeout:
+		message = "Redis node is unreachable"
+	default:
+	}
+	logging.Warn(w.n.cfg.Log, message, "node", w.n.Name(), "reason", shownError{err}.Error(), "hint", hint)
 }
 
 // backoff returns how long to wait after that many failed attempts.

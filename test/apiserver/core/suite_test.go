@@ -152,7 +152,8 @@ func start(name string, cmd *exec.Cmd) *child.Process {
 func awaitSecret(ctx context.Context, namespace, name string) map[string][]byte {
 	GinkgoHelper()
 	secret := &corev1.Secret{}
-	Eventually(ctx, objects.Get).WithArguments(client.ObjectKey{Namespace: namespace, Name: name}, secret).Should(Succeed())
+	Eventually(ctx, objects.Get).WithArguments(client.ObjectKey{Namespace: namespace, Name: name}, secret).
+		Should(Succeed())
 	return secret.Data
 }
 

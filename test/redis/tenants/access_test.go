@@ -167,8 +167,8 @@ var _ = Describe("podlease's own users", Ordered, func() {
 		code, out, problem, err := tool.Run(ctx, nil, append([]string{"status"}, login...)...)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(code).To(BeZero(), problem)
-		Expect(out).To(And(ContainSubstring("LOCK shop/orders: held by shop, 3 of 3 nodes"),
-			ContainSubstring("LOCK web/orders: held by web, 3 of 3 nodes")))
+		Expect(out).To(And(ContainSubstring("LOCK shop/orders: held by shop, 3 of 3 Redis nodes"),
+			ContainSubstring("LOCK web/orders: held by web, 3 of 3 Redis nodes")))
 		_, out, _, err = tool.Run(ctx, nil, append([]string{"doctor"}, login...)...)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(strings.Count(out, "the user can acquire, renew and release a lock")).To(Equal(3), out)

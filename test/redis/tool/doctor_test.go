@@ -102,8 +102,9 @@ var _ = Describe("podlease doctor", func() {
 		servers[2].Kill()
 		r := run(ctx, "doctor", redisFlag(servers...))
 		Expect(r.code).To(Equal(3), r.stdout)
-		Expect(r.stdout).To(MatchRegexp(`(?m)^  error +number +3 nodes, of which 1 may fail; down or ineligible now: 2\n` +
-			` +→ fix the errors above: no candidate is active with fewer than 2 working nodes$`))
+		Expect(r.stdout).
+			To(MatchRegexp(`(?m)^  error +number +3 Redis nodes, of which 1 may fail; down or ineligible now: 2\n` +
+				` +→ fix the errors above: no candidate is active with fewer than 2 working Redis nodes$`))
 		Expect(r.stdout).To(And(
 			HavePrefix(servers[0].Addr()+": not reachable\n"), MatchRegexp(`(?m)^  warning +quarantine +up for`),
 			MatchRegexp(`(?m)^  ok +version`), Not(MatchRegexp(`\b(fit|unfit|mature)\b`))))

@@ -32,7 +32,7 @@ var _ = Describe("The settings of the nodes", func() {
 		}
 		flags = append(flags, "--redis="+list)
 		Eventually(func() string { return run(ctx, append([]string{"status"}, flags...)...).stdout }).
-			Should(ContainSubstring("LOCK orders: held by a, 3 of 3 nodes"))
+			Should(ContainSubstring("LOCK orders: held by a, 3 of 3 Redis nodes"))
 		for _, node := range diagnose(run(ctx, append([]string{"doctor", "-o=json"}, flags...)...)).Nodes {
 			Expect(findingOf(node.Checks, "independent").Verdict).To(Equal("fit"), "%+v", node)
 		}

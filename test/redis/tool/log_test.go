@@ -20,6 +20,10 @@ var _ = Describe("podlease exec with --log-level=warning", func() {
 		Expect(logOn(servers[0])).To(MatchRegexp(`level=warning .*there is one Redis node`))
 		Expect(logOn(servers...)).NotTo(Or(ContainSubstring("level=info"), ContainSubstring("one Redis node")))
 		servers[2].Kill()
-		Expect(logOn(servers...)).To(ContainSubstring(`level=warning msg="node is unreachable" node=` + servers[2].Addr()))
+		Expect(logOn(servers...)).
+			To(ContainSubstring(`level=warning msg="Redis node is unreachable" node=` + servers[2].Addr()))
+		locked := redistest.Start(GinkgoTB(), redistest.WithPassword("unknown"))
+		Expect(logOn(servers[0], servers[1], locked)).
+			To(And(ContainSubstring("Redis node refuses the user or the password"), Not(ContainSubstring("unreachable"))))
 	}, SpecTimeout(behaviour.Timeout))
 })

@@ -70,7 +70,7 @@ var _ = Describe("podlease status", func() {
 
 		table := run(ctx, "status", redisFlag(servers...), "shop/orders").stdout
 		Expect(table).To(And(
-			HavePrefix("LOCK shop/orders: held by shop/orders-1, 2 of 3 nodes, "+
+			HavePrefix("LOCK shop/orders: held by shop/orders-1, 2 of 3 Redis nodes, "+
 				fmt.Sprintf("fencing token %d\n", doc.FencingToken)),
 			ContainSubstring(servers[0].Addr()), ContainSubstring("refused")))
 		Expect(run(ctx, "status", redisFlag(servers...), "-o", "yaml", "shop/orders").stdout).
@@ -80,9 +80,9 @@ var _ = Describe("podlease status", func() {
 	It("shows the quarantine of nodes that have just started", func(ctx SpecContext) {
 		servers := redistest.Cluster(GinkgoTB(), 3)
 		Expect(run(ctx, "status", redisFlag(servers...), "--quarantine=1h", "orders").stdout).To(And(
-			HavePrefix("LOCK orders: no holder, 3 of 3 nodes answered\n"),
+			HavePrefix("LOCK orders: no holder, 3 of 3 Redis nodes answered\n"),
 			MatchRegexp(`node %s is in quarantine for (1h0m|59m)\d+s more`, servers[2].Addr()),
-			HaveSuffix("a new lease needs 2 nodes that are not in quarantine\n")))
+			HaveSuffix("a new lease needs 2 Redis nodes that are not in quarantine\n")))
 		Expect(run(ctx, "status", redisFlag(servers...), "--quarantine=1h", "-o=json", "orders").stdout).
 			To(And(ContainSubstring(`"inQuarantine":3`), MatchRegexp(`"quarantineMs":3\d{6}\b`)))
 		Eventually(func() string {
@@ -105,7 +105,7 @@ var _ = Describe("podlease status", func() {
 		evict(servers[1])
 		r = run(ctx, "status", redisFlag(servers...), "orders")
 		Expect(r.code).To(Equal(1))
-		Expect(r.stdout).To(HavePrefix("LOCK orders: no holder, 3 of 3 nodes answered, 2 of them ineligible\n"))
+		Expect(r.stdout).To(HavePrefix("LOCK orders: no holder, 3 of 3 Redis nodes answered, 2 of them ineligible\n"))
 		Expect(r.stderr).To(ContainSubstring("a lease needs 2 eligible nodes"))
 		r = run(ctx, "status", redisFlag(servers...), "--allow-unfit-nodes", "-o=json", "orders")
 		Expect(r.code).To(BeZero(), r.stderr)
@@ -116,7 +116,7 @@ var _ = Describe("podlease status", func() {
 		wrong := []string{
 			redisFlag(redistest.Cluster(GinkgoTB(), 3)...), "--username=nobody", "--password-file=" + file("wrong"),
 		}
-		const cause = "no quorum: 0 of 3 nodes answered, and 3 refused the credentials"
+		const cause = "no quorum: 0 of 3 Redis nodes answered, and 3 refused the credentials"
 		Expect(run(ctx, slices.Concat([]string{"status", "orders"}, wrong)...).stderr).To(ContainSubstring(cause))
 		r := run(ctx, slices.Concat([]string{"exec", "--lock=orders", "--wait=2s", "--log-level=error"}, wrong,
 			[]string{"--", "true"})...)
@@ -146,9 +146,9 @@ var _ = Describe("podlease status", func() {
 		api := listsPods("shop/orders-1/orders/standby", "shop/orders-2/orders/active")
 		r := run(ctx, "status", redisFlag(servers...), api, "-n", "shop", "orders")
 		Expect(r.code).To(Equal(1))
-		Expect(r.stdout).To(HavePrefix("LOCK orders: holder unknown, 1 of 3 nodes answered\n"))
+		Expect(r.stdout).To(HavePrefix("LOCK orders: holder unknown, 1 of 3 Redis nodes answered\n"))
 		Expect(r.stdout).To(MatchRegexp(`(?m)^  shop/orders-1 +standby +unknown\n  shop/orders-2 +active +unknown$`))
-		Expect(r.stderr).To(ContainSubstring("1 of 3 nodes answered"))
+		Expect(r.stderr).To(ContainSubstring("1 of 3 Redis nodes answered"))
 		limited := redistest.Start(GinkgoTB(), redistest.WithUser("lock", "secret",
 			"-@all +evalsha +eval +script|load +get +pttl +time +info +ping +hello ~podlease:*"))
 		r = run(ctx, "status", redisFlag(limited), "--username=lock", "--password-file="+file("secret"))
@@ -163,10 +163,10 @@ var _ = Describe("podlease status", func() {
 		Expect(server.Client().Set(ctx, "orders", "of somebody else", 0).Err()).To(Succeed())
 		r := run(ctx, "status", redisFlag(server), "--bare-key", "orders")
 		Expect(r.stdout).To(And(
-			HavePrefix("LOCK orders: not available: its key never expires, 1 of 1 nodes;"),
+			HavePrefix("LOCK orders: not available: its key never expires, 1 of 1 Redis nodes;"),
 			MatchRegexp(`another Redlock client +never`)))
 		Expect(server.Client().Expire(ctx, "orders", time.Hour).Err()).To(Succeed())
 		r = run(ctx, "status", redisFlag(server), "--bare-key", "orders")
-		Expect(r.stdout).To(HavePrefix("LOCK orders: held by another Redlock client, 1 of 1 nodes"))
+		Expect(r.stdout).To(HavePrefix("LOCK orders: held by another Redlock client, 1 of 1 Redis nodes"))
 	}, SpecTimeout(behaviour.Timeout))
 })

@@ -22,7 +22,7 @@ func (c *Credentials) flags() []*perNode {
 
 func (c *Credentials) addFlags(f *settings.Flags) {
 	c.username.addFlag(f, settings.Flag{Name: "username",
-		Usage:   "the user for the nodes; a user in a node's URL has priority",
+		Usage:   "the user for the Redis nodes; a user in a node's URL has priority",
 		Allowed: settings.PrintableText(settings.MaxName) + ", and no --username-file"})
 	c.usernameFile.addFlag(f, settings.Flag{Name: "username-file",
 		Usage: "a file with the user; each new connection reads it", Allowed: fileAllowed})
@@ -70,11 +70,11 @@ func (c *Credentials) warnings(nodes []Node) []string {
 func (c *Credentials) Read(node Node) (username, password string, err error) {
 	username, err = c.readSecret(c.usernameFile.of(node))
 	if err != nil {
-		return "", "", fmt.Errorf("read the user for node %s: %w", node.Name, err)
+		return "", "", fmt.Errorf("read the user for Redis node %s: %w", node.Name, err)
 	}
 	password, err = c.readSecret(c.passwordFile.of(node))
 	if err != nil {
-		return "", "", fmt.Errorf("read the password for node %s: %w", node.Name, err)
+		return "", "", fmt.Errorf("read the password for Redis node %s: %w", node.Name, err)
 	}
 	return cmp.Or(node.User, c.username.own[node.Name], username, c.username.shared), password, nil
 }

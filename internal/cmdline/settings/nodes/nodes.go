@@ -33,7 +33,7 @@ func (r *Settings) AddFlags(f *settings.Flags) {
 		Usage:   "the Redis nodes, separated by commas or repeated; use 1, 3 or 5",
 		Default: "none", Allowed: redisAllowed})
 	f.Bool(&r.AllowUnfit, false, settings.Flag{Name: "allow-unfit-nodes",
-		Usage: "also count ineligible nodes: replicas, promoted replicas, members of a Redis Cluster, " +
+		Usage: "also count ineligible Redis nodes: replicas, promoted replicas, members of a Redis Cluster, " +
 			"and nodes that may evict the lock"})
 	shared := &files{pipes: map[string]string{}}
 	r.Credentials.files, r.TLS.files = shared, shared
@@ -96,9 +96,9 @@ func (r *Settings) warnings() []string {
 	switch {
 	case n == 1:
 		return []string{"there is one Redis node: while it is down, no candidate is active, and if it loses its data, " +
-			"two candidates can be active: use three or five nodes"}
+			"two candidates can be active: use three or five Redis nodes"}
 	case n%2 == 0:
-		return []string{fmt.Sprintf("an even number of nodes (%d) tolerates no more failures than one node fewer: "+
+		return []string{fmt.Sprintf("an even number of Redis nodes (%d) tolerates no more failures than one node fewer: "+
 			"use %d nodes", n, n+1)}
 	}
 	return nil

@@ -22,7 +22,7 @@ type perNode struct {
 
 func (p *perNode) addFlag(f *settings.Flags, flag settings.Flag) {
 	p.flag = flag.Name
-	flag.Usage += "; HOST:PORT=VALUE sets it for one node, and may be repeated"
+	flag.Usage += "; HOST:PORT=VALUE sets it for one Redis node, and may be repeated"
 	f.Texts(&p.given, flag)
 }
 
@@ -40,7 +40,7 @@ func (p *perNode) complete(f *settings.Flags, nodes []Node) (warnings []string, 
 			continue
 		}
 		if p.shared != "" && p.shared != text {
-			warnings = []string{fmt.Sprintf("--%[1]s is repeated, and its last value counts for all nodes: "+
+			warnings = []string{fmt.Sprintf("--%[1]s is repeated, and its last value counts for all Redis nodes: "+
 				"to give a node its own, write --%[1]s %[2]s=VALUE", p.flag, nodes[0].Name)}
 		}
 		p.shared = text
@@ -63,7 +63,7 @@ func (p *perNode) assign(f *settings.Flags, pairs string, nodes []Node) error {
 		case len(found) == 0 || value == "":
 			return f.Reject(p.flag, plaintext.Redact(pair), "NODE=VALUE with a node of --redis, such as "+nodes[0].Name)
 		case slices.ContainsFunc(found, func(node Node) bool { return p.own[node.Name] != "" }):
-			return f.Reject(p.flag, plaintext.Redact(pair), "one value for each node: this node has two")
+			return f.Reject(p.flag, plaintext.Redact(pair), "one value for each Redis node: this node has two")
 		}
 		for _, node := range found {
 			p.own[node.Name] = value

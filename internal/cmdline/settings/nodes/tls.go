@@ -35,8 +35,8 @@ func (t *TLS) addFlags(f *settings.Flags) {
 		Usage:   "the key of --tls-cert-file; each new connection reads the file",
 		Allowed: "a file that can be read and has the key of --tls-cert-file in PEM"})
 	t.serverName.addFlag(f, settings.Flag{Name: "tls-server-name",
-		Usage:   "the name that the nodes' certificates must have",
-		Default: "the node's host", Allowed: "a host name"})
+		Usage:   "the name that the Redis nodes' certificates must have",
+		Default: "the Redis node's host", Allowed: "a host name"})
 }
 
 func (t *TLS) check(f *settings.Flags, nodes []Node) error {
@@ -86,11 +86,11 @@ func (t *TLS) Config(node Node) (*tls.Config, error) {
 	}
 	roots, err := t.loadAuthorities(node)
 	if err != nil {
-		return nil, fmt.Errorf("TLS for node %s: %w", node.Name, err)
+		return nil, fmt.Errorf("TLS for Redis node %s: %w", node.Name, err)
 	}
 	certs, err := t.loadCertificates(node)
 	if err != nil {
-		return nil, fmt.Errorf("TLS for node %s: %w", node.Name, err)
+		return nil, fmt.Errorf("TLS for Redis node %s: %w", node.Name, err)
 	}
 	name := t.serverName.of(node)
 	if name == "" {
