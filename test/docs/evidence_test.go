@@ -11,8 +11,9 @@ import (
 )
 
 func TestEachFaultNamesExistingTests(t *testing.T) {
-	_, text, _ := strings.Cut(read(t, root+"/docs/guarantees.md"), "\n## Faults, by what you see\n")
-	expectEvidence(t, "evidence.txt", firstCells(text, "fault"), 40)
+	_, text, _ := strings.Cut(read(t, root+"/docs/reference/faults.md"), "\n## Faults, by what you see\n")
+	_, worst, _ := strings.Cut(read(t, root+"/docs/guarantees.md"), "\n## An old holder still acts")
+	expectEvidence(t, "evidence.txt", append(firstCells(text, "fault"), firstCells(worst, "fault")...), 40)
 }
 
 func TestEachThreatNamesExistingTests(t *testing.T) {

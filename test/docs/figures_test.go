@@ -16,11 +16,15 @@ import (
 func TestFiguresFollowFromTheDefaults(t *testing.T) {
 	lease := defaultLease(t)
 	for page, phrases := range map[string][]string{
-		"docs/guarantees.md": derivedFigures(lease),
-		"docs/timeline.md":   timelineFigures(lease),
-		"docs/redis.md":      {"grants no new lease for " + seconds(lease.Quarantine)},
+		"docs/guarantees.md docs/reference/faults.md": derivedFigures(lease),
+		"docs/timeline.md":                            timelineFigures(lease),
+		"docs/quorum.md":                              {"grants no new lease for " + seconds(lease.Quarantine)},
 	} {
-		text := strings.Join(strings.Fields(read(t, root+"/"+page)), " ")
+		var words []string
+		for file := range strings.FieldsSeq(page) {
+			words = append(words, strings.Fields(read(t, root+"/"+file))...)
+		}
+		text := strings.Join(words, " ")
 		for _, want := range phrases {
 			if !strings.Contains(text, want) {
 				t.Errorf("%s does not say %q", page, want)

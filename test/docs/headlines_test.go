@@ -152,27 +152,38 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 }
 
 func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
-	median := map[string]float64{}
-	for _, o := range deaths(t) {
-		median[o.name] = o.median()
-	}
+	expectDeaths(t, "README.md", map[string]string{
+		"podlease, `worker`": "work stops for ", "one replica with `Recreate`": "#how-long-is-a-fail-over) needs ",
+	})
+}
+
+func TestTheComparisonShowsTheMeasuredFigures(t *testing.T) {
 	const shortToleration = "one replica with `tolerationSeconds: 10`"
-	readme := read(t, root+"/README.md")
-	for name, before := range map[string]string{
+	expectDeaths(t, "docs/compare.md", map[string]string{
 		"one replica with `Recreate`": "| one replica with `Recreate` | a toleration of 300 s | ",
 		shortToleration:               "| the same with `tolerationSeconds: 10` | a toleration of 10 s | ",
 		"client-go's elector":         "| two replicas with client-go's elector in your code | a lease of 15 s | ",
 		"podlease, `worker`":          "| two replicas with `mode: worker` | a lease of 10 s | ",
 		"podlease, `worker`, TTL 2 s": "| the same with `podlease.io/ttl: 2s` | a lease of 2 s | ",
-	} {
+	})
+}
+
+// expectDeaths expects the median of each worker after its text in the page.
+func expectDeaths(t *testing.T, page string, texts map[string]string) {
+	t.Helper()
+	median, text := map[string]float64{}, read(t, root+"/"+page)
+	for _, o := range deaths(t) {
+		median[o.name] = o.median()
+	}
+	for name, before := range texts {
 		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s`)
 		value, measured := median[name]
-		if !measured || !figure.MatchString(readme) {
-			t.Fatalf("want a figure for %q in docs/performance.md, and one after %q in README.md", name, before)
+		if !measured || !figure.MatchString(text) {
+			t.Fatalf("want a figure for %q in docs/performance.md, and one after %q in %s", name, before, page)
 		}
-		readme = figure.ReplaceAllLiteralString(readme, fmt.Sprintf("%s%g s", before, value))
+		text = figure.ReplaceAllLiteralString(text, fmt.Sprintf("%s%g s", before, value))
 	}
-	expectGenerated(t, "README.md", readme)
+	expectGenerated(t, page, text)
 }
 
 func expectGenerated(t *testing.T, path, want string) {

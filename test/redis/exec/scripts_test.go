@@ -157,7 +157,7 @@ var _ = Describe("A wrong password", func() {
 	})
 
 	It("ends the crontab line of the docs with one message", func(ctx SpecContext) {
-		page, err := os.ReadFile("../../../docs/cron.md")
+		page, err := os.ReadFile("../../../docs/reference/exec.md")
 		Expect(err).NotTo(HaveOccurred())
 		line := strings.NewReplacer(
 			"/usr/local/bin/podlease", "exec "+string(tool), "/usr/local/bin/report", "echo ran", `\%`, "%",
