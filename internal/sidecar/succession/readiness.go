@@ -93,7 +93,7 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 		unready := !f.ready && !endsAnyway
 		a.ask = unready && now >= r.since+r.wait(f)
 		// During a start and before a hand-over, clients do better to wait.
-		a.shed = unready && !a.ask && r.progress != starting && r.isLenient(f)
+		a.shed = unready && !a.ask && r.wasReady && r.isLenient(f)
 		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
 	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
 		a.ask, a.yield = true, readyStandby

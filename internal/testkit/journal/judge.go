@@ -31,7 +31,8 @@ func Terms(notes []Note) (terms []Term) {
 type Overlap struct{ Earlier, Later Term }
 
 func (o Overlap) String() string {
-	return fmt.Sprintf("%s still works %v after %s has begun", o.Earlier.Writer, o.Earlier.Until-o.Later.From,
+	return fmt.Sprintf("%s still works %v after %s has begun",
+		o.Earlier.Writer, o.Earlier.Until-o.Later.From,
 		o.Later.Writer)
 }
 

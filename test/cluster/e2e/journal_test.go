@@ -109,7 +109,8 @@ func (j *logs) expectTurns() {
 	var notes []journal.Note
 	stops := map[string]int{}
 	for _, e := range j.sorted() {
-		n := journal.Note{At: time.Duration(e.at.UnixNano()), Writer: fmt.Sprint(e.pod, "/", stops[e.pod]),
+		writer := fmt.Sprint(e.pod, "/", stops[e.pod])
+		n := journal.Note{At: time.Duration(e.at.UnixNano()), Writer: writer,
 			Word: journal.Tick}
 		if e.stopped {
 			n.Word = journal.Stopped

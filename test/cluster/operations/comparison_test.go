@@ -54,7 +54,11 @@ func (c *cluster) compare(t *testing.T, incidents []incident) {
 	running.Wait()
 	for n, in := range incidents {
 		ours, alone := outcomes[2*n], outcomes[2*n+1]
-		t.Logf("%+v\npodlease:    %v\none replica: %v", in, ours, alone)
+		control := alone.String()
+		if in.hangsForGood() {
+			control = "not run, because it would never recover"
+		}
+		t.Logf("%+v\npodlease:    %v\none replica: %s", in, ours, control)
 		if worse := ours.worseThan(in.allows(alone)); len(worse) > 0 {
 			t.Errorf("%s is worse than one replica in %q", workloads[2*n].Name, worse)
 		}
@@ -108,6 +112,9 @@ func (in incident) allows(alone outcome) outcome {
 	case in.Fault == outage: // the app is stopped, and cannot start again before the kubelet's back-off has ended
 		worst.restarts++
 		longer(min(in.Lasts+probeJitter, longestBackOff))
+	case in.Fault == overload: // as below, and the next app gets 160 % load for the time that clients have waited
+		worst.restarts += 2
+		longer(forwardWait * 16 / 10)
 	default: // without a liveness probe, each of the two Pods is stopped once
 		worst.restarts += 2
 	}
