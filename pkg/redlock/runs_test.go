@@ -74,7 +74,7 @@ func (p *place) succeed(lease string) {
 		confirmed()
 		release()
 		for _, l := range p.links {
-			s.in(l.trip(s.world), func() { l.node.record(key, p.name) })
+			s.in(3*l.trip(s.world), func() { l.node.record(key, p.name) }) // it follows the reply to the release
 		}
 		return
 	}
