@@ -67,7 +67,7 @@ never adds a Pod whose app would run. With 'standbys: "1"':
 - A paused Deployment and a StatefulSet with a 'partition' get no standby from 0 replicas, because
   they may start Pods from the old template.
 - Only a write whose count may change calls the webhook. It fails while the controller is down, or
-  older than the annotation. Scaling to 0 and [the way back](../recipes.md#go-back) still work.
+  older than the annotation. Scaling to 0 and [the way back](../how-to/adopt.md#go-back) still work.
 - 'kubectl scale' bypasses the webhook, and so do autoscalers: do not use both. podlease leaves the
   count of a workload with a controlling owner, such as an operator.
 - 'podlease doctor' names a workload that [lacks its standby](../runbook.md#standby-missing).
