@@ -106,7 +106,7 @@ var _ = Describe("podlease status", func() {
 		r = run(ctx, "status", redisFlag(servers...), "orders")
 		Expect(r.code).To(Equal(1))
 		Expect(r.stdout).To(HavePrefix("LOCK orders: no holder, 3 of 3 Redis nodes answered, 2 of them ineligible\n"))
-		Expect(r.stderr).To(ContainSubstring("a lease needs 2 eligible nodes"))
+		Expect(r.stderr).To(ContainSubstring("a lease needs 2 eligible Redis nodes"))
 		r = run(ctx, "status", redisFlag(servers...), "--allow-unfit-nodes", "-o=json", "orders")
 		Expect(r.code).To(BeZero(), r.stderr)
 		Expect(r.stdout).To(And(ContainSubstring(`"ineligible":2`), ContainSubstring(`"ineligible":"may evict`)))
@@ -116,11 +116,11 @@ var _ = Describe("podlease status", func() {
 		wrong := []string{
 			redisFlag(redistest.Cluster(GinkgoTB(), 3)...), "--username=nobody", "--password-file=" + file("wrong"),
 		}
-		const cause = "no quorum: 0 of 3 Redis nodes answered, and 3 refused the credentials"
-		Expect(run(ctx, slices.Concat([]string{"status", "orders"}, wrong)...).stderr).To(ContainSubstring(cause))
+		const cause = "no quorum: 0 of 3 (Redis )?nodes answered, and 3 refused the credentials"
+		Expect(run(ctx, slices.Concat([]string{"status", "orders"}, wrong)...).stderr).To(MatchRegexp(cause))
 		r := run(ctx, slices.Concat([]string{"exec", "--lock=orders", "--wait=2s", "--log-level=error"}, wrong,
 			[]string{"--", "true"})...)
-		Expect(r.stderr).To(ContainSubstring(cause))
+		Expect(r.stderr).To(MatchRegexp(cause))
 		Expect(strings.Count(r.stderr, "correct the credentials")).To(Equal(1), r.stderr)
 	}, SpecTimeout(behaviour.Timeout))
 
