@@ -295,7 +295,7 @@ func (c *Contender) followNotices() {
 	}
 	l, channel := c.locker, c.channel
 	var ctx context.Context
-	ctx, c.unsubscribe = context.WithCancel(l.ctx) //nolint:gosec // called above, when no notices are needed
+	ctx, c.unsubscribe = context.WithCancel(l.ctx)
 	l.open += len(l.nodes)
 	for i, node := range l.nodes {
 		go func() {
