@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
-	"github.com/podlease/podlease/internal/testkit/suite"
+	"github.com/podlease/podlease/internal/testkit/need"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -30,7 +30,7 @@ func withCPULimit(millicores int) []string {
 			return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group}
 		}
 	}
-	suite.SkipWithoutRights(GinkgoTB(), "only root can make a cgroup with a CPU limit")
+	need.Skip(GinkgoTB(), "only root can make a cgroup with a CPU limit")
 	return nil
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/child"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
-	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -361,7 +361,7 @@ func unshare(ctx context.Context, flags ...string) []string {
 	}
 	out, err := exec.CommandContext(ctx, "unshare", append(flags, "true")...).CombinedOutput()
 	if err != nil {
-		suite.SkipWithoutRights(GinkgoTB(), "this system refuses new namespaces: "+string(out))
+		need.Skip(GinkgoTB(), "this system refuses new namespaces: "+string(out))
 	}
 	return append([]string{"unshare"}, flags...)
 }

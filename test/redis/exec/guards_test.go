@@ -14,8 +14,8 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/exectest"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
-	"github.com/podlease/podlease/internal/testkit/suite"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -27,7 +27,7 @@ exec setpriv --reuid=65534 sh -c 'echo ready; exec sleep 600' >>"$LOG"`
 
 func needRoot() {
 	if os.Geteuid() != 0 {
-		suite.SkipWithoutRights(GinkgoTB(), "only root can start a command that changes its user")
+		need.Skip(GinkgoTB(), "only root can start a command that changes its user")
 	}
 }
 
