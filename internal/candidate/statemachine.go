@@ -47,7 +47,7 @@ type Settings struct {
 	StopBudget    time.Duration
 	Grace         time.Duration // how long a command or a forwarder may finish after a planned end
 	DrainTimeout  time.Duration // how long to wait after Shutdown until the workload has stopped
-	TokenTimeout  time.Duration // a third of the time in which the fencing token must arrive
+	TokenTimeout  time.Duration // the time in which the fencing token must arrive
 	Retry         time.Duration // how long to wait after a failed attempt or a failed FetchToken
 	NativeSidecar bool          // the workload stops before Shutdown, unless an Observed event shows that it runs
 	PreStop       bool          // the app has a preStop hook
@@ -175,13 +175,10 @@ type term struct {
 // longer (rule 13).
 const answerLimit = time.Second
 
-// The candidate asks for a fencing token for tokenTries times the TokenTimeout. One request may use
-// all of that time, because a slow source would fail each shorter one. Then the candidate does not
-// contend for tokenRest, so that another candidate acquires the lease.
-const (
-	tokenTries = 3
-	tokenRest  = 2 * time.Second
-)
+// One request for a fencing token may use the whole TokenTimeout, because a slow source would fail each
+// shorter one. Without a token, the candidate then does not contend for tokenRest, so that another
+// candidate acquires the lease.
+const tokenRest = 2 * time.Second
 
 // New returns a state machine. It does nothing before the event Start.
 func New(settings Settings) *StateMachine {
@@ -355,7 +352,7 @@ func transitionText(from, to Phase, why cause) string {
 func (m *StateMachine) enter(why cause) {
 	switch m.phase {
 	case AwaitingToken:
-		m.term.tokenBy = m.now + tokenTries*m.settings.TokenTimeout
+		m.term.tokenBy = m.now + m.settings.TokenTimeout
 		m.start(FetchToken, m.term.tokenBy-m.now)
 	case Active:
 		m.activeAt, m.term.reportedStopped = m.now, false // the workload acts now, so an earlier report does not count

@@ -69,7 +69,7 @@ type answer struct {
 func newStory(t *testing.T, settings Settings) *story {
 	t.Helper()
 	settings.StopBudget, settings.DrainTimeout = 2500*time.Millisecond, 25*time.Second
-	settings.TokenTimeout, settings.Retry = 2*time.Second, 200*time.Millisecond
+	settings.TokenTimeout, settings.Retry = 6*time.Second, 200*time.Millisecond
 	return &story{t: t, stateMachine: New(settings), now: start, answer: map[EffectKind]string{}, token: 6}
 }
 

@@ -214,7 +214,7 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 	c.opt.Identity = cmp.Or(cfg.Identity, c.opt.Identity)
 	c.stateMachine = candidate.New(candidate.Settings{
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout, Grace: cfg.GracePeriod, PreStop: cfg.PreStop,
-		TokenTimeout: c.opt.RenewInterval, Retry: c.tickInterval(), Forwards: cfg.Forwarder != nil,
+		TokenTimeout: 3 * c.opt.RenewInterval, Retry: c.tickInterval(), Forwards: cfg.Forwarder != nil,
 		NativeSidecar: cfg.NativeSidecar, SeesWorkload: cfg.Workload != nil, FetchTokens: cfg.Tokens != nil,
 		Restarts: cfg.Restart != nil, DeletionHook: cfg.DeletionHook,
 	})
