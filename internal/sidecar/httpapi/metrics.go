@@ -101,9 +101,10 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	p.family("podlease_log_lines_dropped_total", counter, "Log lines that a blocked or closed standard error lost.")
 	p.sample(float64(m.droppedLines()))
 	if source != nil {
-		p.leadership(source.Leadership())
-		p.stats(source.Leadership().Lock, source.Stats())
-		p.ends(source.Leadership().Lock, m.ends())
+		l := source.Leadership()
+		p.leadership(l)
+		p.stats(l.Lock, source.Stats())
+		p.ends(l.Lock, m.ends())
 		p.nodes(source.Nodes())
 	}
 	if label != nil {
