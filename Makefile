@@ -300,7 +300,7 @@ reproduce: bench-build ## Reproduce faults of other lock libraries, and show pod
 	@$(BIN)/bench --json build/reproductions.json reproductions
 
 .PHONY: fail-over
-fail-over: image ## Measure fail-over and lost terms at three TTLs on a new cluster, 45 minutes
+fail-over: image ## Measure fail-over and lost terms at four TTLs on a new cluster, 45 minutes
 	hack/fail-over
 
 .PHONY: flood

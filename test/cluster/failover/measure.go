@@ -59,6 +59,7 @@ func measure(ctx context.Context, set settings) error {
 		{Name: "worker-2s", Kind: alone, Replicas: 2, Mode: "worker", TTL: "2s"},
 		{Name: "ask-2s", Kind: sidecar, Replicas: 2, Mode: "ask", TTL: "2s"},
 		{Name: "ask-1s", Kind: sidecar, Replicas: 2, Mode: "ask", TTL: "1s"},
+		{Name: "ask-500ms", Kind: sidecar, Replicas: 2, Mode: "ask", TTL: "500ms"},
 	}}
 	// The API server's address is that of this machine in the cluster's network.
 	host := r.kubectl(ctx, "get", "endpointslice/kubernetes", "-o=jsonpath={.endpoints[0].addresses[0]}")
