@@ -16,7 +16,7 @@ type Order struct {
 	Former []Holder // with a permit: the last other Pods that were active
 	// Grace is how long requests may finish after the forwarder has been asked to exit.
 	Grace time.Duration
-	// Unready says that the app keeps the role although it is unready, and wants no clients of standbys.
+	// Unready says that the app wants no new clients: it is unready, or stops for that reason.
 	Unready bool
 	AppPorts
 }

@@ -34,6 +34,9 @@ var (
 // overflows during concurrent handshakes, the kernel resets connections that looked established.
 func (r *Relay) dispatch(p *port) {
 	target := r.decision.Route.Target
+	if r.order.Unready && target.Local() {
+		r.shed(p)
+	}
 	if target != routing.App && target != routing.Peer {
 		return
 	}
@@ -42,12 +45,24 @@ func (r *Relay) dispatch(p *port) {
 			return
 		}
 		c := connectionOf(p.in[queued].Front())
-		// Kubernetes takes this Pod out of its Services, but the standbys stay in them.
-		if c.fromPeer && r.order.Unready {
+		if err := r.dial(c); err != nil {
+			r.dialFailed(c, err)
+		}
+	}
+}
+
+// shed refuses the clients of an unready app. Kubernetes takes this Pod out of its Services, but the
+// standbys stay in them, and this Pod returns to them while its app stops. Any other client has
+// chosen this Pod, like a monitor, and reaches the app.
+func (r *Relay) shed(p *port) {
+	for c := range p.each(queued) {
+		switch {
+		case c.fromPeer:
 			p.stats.Unready++
 			r.answer(c, routing.Unready)
-		} else if err := r.dial(c); err != nil {
-			r.dialFailed(c, err)
+		case r.decision.Route.Target == routing.StoppingApp:
+			p.stats.Unready++
+			r.close(c)
 		}
 	}
 }

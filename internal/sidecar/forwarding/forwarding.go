@@ -80,7 +80,7 @@ func (f *Forwarder) Ready(term string, delay time.Duration) {
 // listen at the app's ports until the app of some Pod is ready.
 func (f *Forwarder) CommandFailed() { f.change(f.permits.CommandFailed) }
 
-// SetUnready says whether the app wants no clients of standbys.
+// SetUnready says whether the app wants no new clients.
 func (f *Forwarder) SetUnready(unready bool) { f.change(func() { f.permits.SetUnready(unready) }) }
 
 // LeavePorts says whether the forwarder must leave the app's ports to the Pod's other containers.

@@ -161,7 +161,7 @@ func (p *Permits) appPorts(s state) protocol.AppPorts {
 // Ready lets new connections reach the app for the rest of this term. They prefer to wait until warmAt.
 func (p *Permits) Ready(term string, warmAt time.Duration) { p.readyTerm, p.warmAt = term, warmAt }
 
-// SetUnready says whether the app wants no clients of standbys.
+// SetUnready says whether the app wants no new clients.
 func (p *Permits) SetUnready(unready bool) { p.unready = unready }
 
 // Hold makes the new connections of a term wait, also after a drain and a resume (rule 25).

@@ -92,8 +92,7 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 		endsAnyway := f.retired || f.requiredFailed && !a.tolerate
 		unready := !f.ready && !endsAnyway
 		a.ask = unready && now >= r.since+r.wait(f)
-		// During a start and before a hand-over, clients do better to wait.
-		a.shed = unready && !a.ask && r.wasReady && r.isLenient(f)
+		a.shed = unready && r.wasReady // during a start, clients do better to wait
 		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
 	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
 		a.ask, a.yield = true, readyStandby
@@ -109,6 +108,8 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 		r.succession, r.handOvers = handingOver, r.handOvers+1
 	}
 	a.yield = a.yield || r.succession == handingOver
+	// The stop can take the whole grace period. Clients that wait for so long would overload the next app.
+	a.shed = r.isLenient(f) && (a.shed || r.succession == handingOver)
 	return a
 }
 

@@ -112,9 +112,6 @@ func (in incident) allows(alone outcome) outcome {
 	case in.Fault == outage: // the app is stopped, and cannot start again before the kubelet's back-off has ended
 		worst.restarts++
 		longer(min(in.Lasts+probeJitter, longestBackOff))
-	case in.Fault == overload: // as below, and the next app gets 160 % load for the time that clients have waited
-		worst.restarts += 2
-		longer(forwardWait * 16 / 10)
 	default: // without a liveness probe, each of the two Pods is stopped once
 		worst.restarts += 2
 	}

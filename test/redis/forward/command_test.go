@@ -41,6 +41,10 @@ func TestMain(m *testing.M) {
 func abruptApp(address string) error {
 	quit, _ := signal.NotifyContext(context.Background(), syscall.SIGQUIT)
 	context.AfterFunc(quit, func() { log.Print("the app got SIGQUIT") })
+	if slices.Contains(os.Args, slowArgument) {
+		stop, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+		context.AfterFunc(stop, func() { log.Print("the app got SIGTERM") })
+	}
 	var lc net.ListenConfig
 	if slices.Contains(os.Args, strictArgument) {
 		lc.Control = withoutReuse
@@ -61,8 +65,10 @@ func abruptApp(address string) error {
 	}
 }
 
-// gracefulArgument makes the app run finishCall.
-const gracefulArgument = "graceful"
+const (
+	gracefulArgument = "graceful" // makes the app run finishCall
+	slowArgument     = "slow"     // makes it outlive SIGTERM too
+)
 
 // finishCall serves one call like a gRPC server: it announces its end at SIGTERM, and answers later.
 func finishCall(ln net.Listener) error {
@@ -199,8 +205,9 @@ var _ = Describe("A command whose probe has an initial delay", func() {
 var _ = Describe("A command that listens before it is ready", func() {
 	var ready atomic.Bool
 	var active, standby *forwardtest.Pod
+	var command *child.Process
 
-	start := func() {
+	start := func(liveness bool, args ...string) {
 		ready.Store(false)
 		probe := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if !ready.Load() {
@@ -210,14 +217,14 @@ var _ = Describe("A command that listens before it is ready", func() {
 		DeferCleanup(probe.Close)
 		workload.SidecarArgs = append(workload.SidecarArgs,
 			"--require-command", `--app-probe={"url":"`+probe.URL+`","failureThreshold":1,"periodSeconds":1,`+
-				`"timeoutSeconds":30,"lenient":true,"liveness":true}`)
+				fmt.Sprintf(`"timeoutSeconds":30,"lenient":true,"liveness":%t}`, liveness))
 		active, standby = workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
-		startCommand(active)
+		command = startUnderExec(active, exec.Command(os.Args[0], args...))
 		active.WaitState("active")
 	}
 
 	It("gets its clients after the first success of its probe", func() {
-		start()
+		start(true)
 		waiting := []*net.TCPConn{connect(active), connect(standby)}
 		expectMetric(active, "connections", `state="waiting"`, len(waiting))
 		Consistently(active.Metric, "1s", "100ms").WithArguments("podlease_forward_accepted_total").Should(BeZero())
@@ -228,7 +235,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 	})
 
 	It("gets no new client of a standby while it is unready again", func() {
-		start()
+		start(true)
 		ready.Store(true)
 		open := expectText(connect(standby), firstIP)
 		ready.Store(false)
@@ -240,9 +247,25 @@ var _ = Describe("A command that listens before it is ready", func() {
 		Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
 	})
 
+	It("collects no clients for the next app while it stops for being unready", func() {
+		workload.SidecarArgs = append(workload.SidecarArgs, "--grace-period=5m")
+		start(false, slowArgument)
+		startCommand(standby)
+		ready.Store(true)
+		Expect(visit(standby)).To(Equal(firstIP))
+		ready.Store(false)
+		Eventually(command.Output).Should(ContainSubstring("the app got SIGTERM"))
+		ready.Store(true)
+		Expect([]string{visit(active), visit(standby)}).To(HaveEach(ContainSubstring(syscall.ECONNRESET.Error())))
+		expectMetric(active, "accepted_total", `result="unready"`, 2)
+
+		Expect(command.Signal(syscall.SIGHUP)).To(Succeed())
+		Eventually(visit).WithArguments(active).Should(Equal(secondIP))
+	})
+
 	It("stays reachable if it becomes ready only through a request", func() {
 		workload.ForwarderArgs = []string{"--max-wait=2s"}
-		start()
+		start(true)
 		Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
 	})
 })
