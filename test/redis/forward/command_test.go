@@ -256,7 +256,8 @@ var _ = Describe("A command that listens before it is ready", func() {
 		ready.Store(false)
 		Eventually(command.Output).Should(ContainSubstring("the app got SIGTERM"))
 		ready.Store(true)
-		Expect([]string{visit(active), visit(standby)}).To(HaveEach(ContainSubstring(syscall.ECONNRESET.Error())))
+		Expect(visit(active)).To(ContainSubstring(syscall.ECONNRESET.Error()))
+		Expect(visit(standby)).To(ContainSubstring(syscall.ECONNRESET.Error()))
 		expectMetric(active, "accepted_total", `result="unready"`, 2)
 
 		Expect(command.Signal(syscall.SIGHUP)).To(Succeed())
