@@ -33,7 +33,7 @@ type setting struct {
 	Planned []plannedOperation
 }
 
-// drawSetting prefers what has hurt users: a server that stops slowly behind a Service with a number,
+// drawSetting prefers the hard cases: a server that stops slowly behind a Service with a number,
 // and a drain in a full cluster. About every third seed has each of them.
 func drawSetting(seed uint64) setting {
 	random := rand.New(rand.NewPCG(seed, 1))
