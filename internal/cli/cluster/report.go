@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -102,10 +103,10 @@ func roleOf(c Candidate, a Answer) Role {
 	r.Answered, r.Role, r.State, r.Reason = true, a.Role, a.State, a.Reason
 	r.FinishForMs = a.FinishForMs
 	if c.CommandFailed() {
-		r.Reason = "its command failed, so the rollout waits; " + r.Reason
+		r.Reason = strings.TrimSuffix("the command of its revision failed, so the rollout waits; "+r.Reason, "; ")
 	}
 	if c.TrialInterrupted() {
-		r.Reason = "its trial was interrupted too often, so the rollout waits; " + r.Reason
+		r.Reason = strings.TrimSuffix("its trial was interrupted too often, so the rollout waits; "+r.Reason, "; ")
 	}
 	r.Agrees = (c.Label() == annotations.RoleActive) == a.Active
 	return r

@@ -26,9 +26,9 @@ func (e *examination) rollouts(context.Context) (success string, err error) {
 			"the rollout of %s waits, because the trial of %s was interrupted too often", workload, some(interrupted[workload]))
 	}
 	for _, workload := range slices.Sorted(maps.Keys(failed)) {
-		e.report(rolloutHangs, redischeck.Warning, "read the logs of the app's container, "+
-			"then correct the command, or run kubectl rollout undo",
-			"the rollout of %s waits, because the command of %s failed", workload, some(failed[workload]))
+		e.report(rolloutHangs, redischeck.Warning, "read the event CommandFailed, and the app's log in that Pod; unless "+
+			"the event announces a second trial, correct the command, or run kubectl rollout undo",
+			"the rollout of %s waits, because the command failed in the revision of %s", workload, some(failed[workload]))
 	}
 	return "", nil
 }
