@@ -156,6 +156,6 @@ var _ = Describe("A chart that fixes one replica", Label("standbys"), Ordered, C
 	It("returns to one Pod without podlease", func(ctx context.Context) {
 		r.added = []byte("{}")
 		r.follow(ctx, plan.WayBack)
-		Expect(r.works(ctx)).To(BeEquivalentTo(r.hasPods(ctx, 1)[0] + " token="))
+		Expect(r.works(ctx)).To(BeEquivalentTo(r.hasPods(ctx, 1)[0]+"/"), "the only Pod works without a fencing token")
 	})
 })
