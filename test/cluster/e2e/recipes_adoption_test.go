@@ -62,7 +62,7 @@ func adoptsWorker(a *app) {
 	j.worker(adopted)
 
 	withPodlease := a.podNames()
-	a.shell(a.recipe("Go back", "sh"))
+	a.shell(a.documented("docs/how-to/adopt.md", "Go back", "sh"))
 	j.worker(withPodlease...)
 	a.Expect(a.kubectl("get", "pods", "--output=jsonpath={..spec..name}")).NotTo(ContainSubstring("podlease"))
 	j.expectTurns()

@@ -49,11 +49,16 @@ var webAppStory = story{"recipe-web-app",
 
 // recipe returns the first code block of a language under a heading of docs/recipes.md.
 func (a *app) recipe(heading, language string) string {
-	text, err := os.ReadFile("../../../docs/recipes.md")
+	return a.documented("docs/recipes.md", heading, language)
+}
+
+// documented is like recipe, for any page.
+func (a *app) documented(page, heading, language string) string {
+	text, err := os.ReadFile("../../../" + page)
 	a.Expect(err).NotTo(HaveOccurred())
 	blocks := markdown.Blocks(string(text))
 	i := slices.IndexFunc(blocks, func(b markdown.Block) bool { return b.Heading == heading && b.Language == language })
-	a.Expect(i).NotTo(Equal(-1), "docs/recipes.md has no %s block under %q", language, heading)
+	a.Expect(i).NotTo(Equal(-1), "%s has no %s block under %q", page, language, heading)
 	return blocks[i].Code
 }
 
