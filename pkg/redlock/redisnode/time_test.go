@@ -91,18 +91,18 @@ func TestFrozenServerCostsNothingForHours(t *testing.T) {
 		go func() { _, _ = io.Copy(io.Discard, server) }() // reads but never answers
 		return client, nil
 	}
+	others := runtime.NumGoroutine() // of the test framework, and of earlier tests
 	runWithNode(t, frozen, func(t *testing.T, node *redisnode.Node) {
-		most := 0
 		for range 10_000 {
 			a, took := timed(node, 200*time.Millisecond, take("a"))
 			if !errors.Is(a.err, redlock.ErrNotSent) || took > 200*time.Millisecond {
 				t.Fatalf("got %v after %v", a.err, took)
 			}
 			time.Sleep(time.Second)
-			most = max(most, runtime.NumGoroutine())
 		}
-		if most > 40 {
-			t.Errorf("%d goroutines", most)
+		synctest.Wait() // the count is inexact while goroutines start or end
+		if n := runtime.NumGoroutine() - others; n > 20 {
+			t.Errorf("%d goroutines", n)
 		}
 	})
 }
