@@ -43,11 +43,11 @@ func startTwoPods(ctx context.Context, flags ...string) *twoPods {
 }
 
 // expectHandOver waits until the second sidecar is active. At that time, no process of the first
-// command may run.
+// command may work.
 func (p *twoPods) expectHandOver(ctx context.Context) {
 	GinkgoHelper()
 	behaviour.ExpectActive(ctx, p.second)
-	Expect(p.old.running()).To(BeFalse(), "the old command runs while another candidate is active")
+	Expect(p.old.canWork()).To(BeFalse(), "the old command runs while another candidate is active")
 	p.next.expectReady(ctx)
 	Expect(p.next.tokens()[0]).To(BeNumerically(">", p.old.tokens()[0]))
 	expectNoOverlap(p.next)
@@ -64,6 +64,15 @@ func withoutQuorum(nodes []*redistest.Server, f func(frozen time.Duration)) {
 		n.Thaw()
 	}
 }
+
+var _ = It("This suite notices two commands that work at once", func(ctx SpecContext) {
+	dir := newLockDir()
+	one := dir.start("one", sleeps, contend("one", nodes(1))...)
+	one.expectReady(ctx)
+	Expect(one.canWork()).To(BeTrue())
+	other := dir.start("other", sleeps, contend("other", nodes(1))...) // on another Redis node
+	Eventually(other.readLog).WithContext(ctx).Should(Equal("overlap\n"))
+}, SpecTimeout(behaviour.Timeout))
 
 var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 	for name, fault := range map[string]func(context.Context, *twoPods){
@@ -89,7 +98,7 @@ var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 	It("is killed with all its processes before the lease expires, when there is no quorum", func(ctx SpecContext) {
 		p := startTwoPods(ctx)
 		withoutQuorum(p.nodes, func(frozen time.Duration) {
-			Eventually(p.old.running).WithContext(ctx).Should(BeFalse())
+			Eventually(p.old.canWork).WithContext(ctx).Should(BeFalse())
 			Expect(boottime.Now()).To(BeNumerically("<", frozen+ttl), "the lease had expired before")
 		})
 		Eventually(func() int { return len(p.old.tokens()) + len(p.next.tokens()) }).WithContext(ctx).
@@ -248,7 +257,7 @@ var _ = Describe("A command with its own lease", func() {
 		c := newLockDir().start("old", ignoresSIGTERM, contend("old", redis)...)
 		c.expectReady(ctx)
 		withoutQuorum(redis, func(frozen time.Duration) {
-			Eventually(c.running).WithContext(ctx).Should(BeFalse())
+			Eventually(c.canWork).WithContext(ctx).Should(BeFalse())
 			Expect(boottime.Now()).To(BeNumerically("<", frozen+ttl), "the lease had expired before")
 		})
 		Eventually(c.tokens).WithContext(ctx).Should(HaveLen(2))

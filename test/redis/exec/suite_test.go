@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -114,11 +115,22 @@ type command struct {
 	log   string // the command writes to this file
 }
 
+// notKilled matches the proc_pid_status(5) of a process that has got no SIGKILL, which is bit 0x100.
+// A killed process does no more work, but it keeps its file locks until it gets CPU time to exit. On
+// a busy machine, that can be after the lease has expired.
+const notKilled = `^ShdPnd:.*[02468ace]..$`
+
 // lockFiles begins every script. All processes of the command inherit the two file locks. If a
-// command of the same lock still runs elsewhere, the script writes "overlap".
+// command of the same lock can still work elsewhere, the script writes "overlap".
 const lockFiles = `
 exec 8>>"$ALIVE"; flock 8
-exec 9>>"$SHARED"; flock -n 9 || { echo overlap >>"$LOG"; exit 99; }
+exec 9>>"$SHARED"; flock -n 9 || {
+	for p in /proc/[0-9]*; do
+		[ $p != /proc/$$ ] && [ $p/fd/9 -ef "$SHARED" ] && grep -qs '` + notKilled + `' $p/status &&
+			{ echo overlap >>"$LOG"; exit 99; }
+	done
+	flock 9
+}
 echo "began $PODLEASE_FENCING_TOKEN $PODLEASE_TERM" >>"$LOG"
 `
 
@@ -174,17 +186,24 @@ func (c *command) end() {
 	}
 }
 
-// killTree kills each process that has the file lock of the command.
 func (c *command) killTree() {
+	for _, pid := range c.lockHolders() {
+		_ = syscall.Kill(pid, syscall.SIGKILL)
+	}
+	_ = c.Kill()
+}
+
+// lockHolders returns each process that has the file lock of the command.
+func (c *command) lockHolders() (pids []int) {
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/8")
 	for _, descriptor := range descriptors {
 		var pid int
 		_, _ = fmt.Sscanf(descriptor, "/proc/%d/", &pid)
 		if file, _ := os.Readlink(descriptor); file == c.alive {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
+			pids = append(pids, pid)
 		}
 	}
-	_ = c.Kill()
+	return pids
 }
 
 // readLog returns the text that the command wrote so far.
@@ -204,6 +223,14 @@ func (c *command) running() bool {
 	}
 	defer file.Close()
 	return syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) != nil
+}
+
+// canWork is like running, but leaves out the processes that have got SIGKILL.
+func (c *command) canWork() bool {
+	return c.running() && slices.ContainsFunc(c.lockHolders(), func(pid int) bool {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have exited
+		return regexp.MustCompile("(?m)" + notKilled).Match(status)
+	})
 }
 
 // expectReady waits until all processes of the command run.
