@@ -47,7 +47,8 @@ func startTwoPods(ctx context.Context, flags ...string) *twoPods {
 func (p *twoPods) expectHandOver(ctx context.Context) {
 	GinkgoHelper()
 	behaviour.ExpectActive(ctx, p.second)
-	Expect(p.old.canWork()).To(BeFalse(), "the old command runs while another candidate is active")
+	active := time.Now()
+	Expect(p.old.lastWork(ctx)).To(BeTemporally("<", active), "the old command worked in another candidate's term")
 	p.next.expectReady(ctx)
 	Expect(p.next.tokens()[0]).To(BeNumerically(">", p.old.tokens()[0]))
 	expectNoOverlap(p.next)
@@ -55,11 +56,11 @@ func (p *twoPods) expectHandOver(ctx context.Context) {
 
 // withoutQuorum freezes two of three nodes while f runs. f gets the time after which no renewal can
 // reach a quorum.
-func withoutQuorum(nodes []*redistest.Server, f func(frozen time.Duration)) {
+func withoutQuorum(nodes []*redistest.Server, f func(frozen time.Time)) {
 	for _, n := range nodes[:2] {
 		n.Freeze()
 	}
-	f(boottime.Now())
+	f(time.Now())
 	for _, n := range nodes[:2] {
 		n.Thaw()
 	}
@@ -67,11 +68,15 @@ func withoutQuorum(nodes []*redistest.Server, f func(frozen time.Duration)) {
 
 var _ = It("This suite notices two commands that work at once", func(ctx SpecContext) {
 	dir := newLockDir()
-	one := dir.start("one", sleeps, contend("one", nodes(1))...)
+	one := dir.start("one", ignoresSIGTERM, contend("one", nodes(1))...)
 	one.expectReady(ctx)
-	Expect(one.canWork()).To(BeTrue())
 	other := dir.start("other", sleeps, contend("other", nodes(1))...) // on another Redis node
 	Eventually(other.readLog).WithContext(ctx).Should(Equal("overlap\n"))
+	noticed := time.Now()
+	Eventually(os.Stat).WithContext(ctx).WithArguments(one.alive).
+		Should(HaveField("ModTime()", BeTemporally(">", noticed)), "the command has stopped working")
+	one.end()
+	Expect(one.lastWork(ctx)).To(BeTemporally(">", noticed))
 }, SpecTimeout(behaviour.Timeout))
 
 var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
@@ -97,9 +102,8 @@ var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 
 	It("is killed with all its processes before the lease expires, when there is no quorum", func(ctx SpecContext) {
 		p := startTwoPods(ctx)
-		withoutQuorum(p.nodes, func(frozen time.Duration) {
-			Eventually(p.old.canWork).WithContext(ctx).Should(BeFalse())
-			Expect(boottime.Now()).To(BeNumerically("<", frozen+ttl), "the lease had expired before")
+		withoutQuorum(p.nodes, func(frozen time.Time) {
+			Expect(p.old.lastWork(ctx)).To(BeTemporally("<", frozen.Add(ttl)), "the command worked after the lease expired")
 		})
 		Eventually(func() int { return len(p.old.tokens()) + len(p.next.tokens()) }).WithContext(ctx).
 			Should(Equal(2), "no command started after the nodes returned")
@@ -256,9 +260,8 @@ var _ = Describe("A command with its own lease", func() {
 		redis := nodes(3)
 		c := newLockDir().start("old", ignoresSIGTERM, contend("old", redis)...)
 		c.expectReady(ctx)
-		withoutQuorum(redis, func(frozen time.Duration) {
-			Eventually(c.canWork).WithContext(ctx).Should(BeFalse())
-			Expect(boottime.Now()).To(BeNumerically("<", frozen+ttl), "the lease had expired before")
+		withoutQuorum(redis, func(frozen time.Time) {
+			Expect(c.lastWork(ctx)).To(BeTemporally("<", frozen.Add(ttl)), "the command worked after the lease expired")
 		})
 		Eventually(c.tokens).WithContext(ctx).Should(HaveLen(2))
 		Expect(c.tokens()[1]).To(BeNumerically(">", c.tokens()[0]))

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -138,13 +137,16 @@ const (
 	// sleeps is a command of one process, which SIGTERM ends.
 	sleeps = lockFiles + `echo ready >>"$LOG"; exec sleep 600`
 	// ignoresSIGTERM is a command of three processes that ignore SIGTERM. One is an orphan in a
-	// session of its own.
+	// session of its own. Each works: it writes to $ALIVE every 20 ms. It waits with bash's read,
+	// because so many starts of sleep would load the machine.
 	ignoresSIGTERM = lockFiles + `
 trap "" TERM
-(while :; do sleep 1; done) &
-(setsid sh -c 'while :; do sleep 1; done' &)
+[ -p "$ALIVE.silent" ] || mkfifo "$ALIVE.silent"
+work='while echo >&8; do read -t 0.02 <>"$ALIVE.silent"; done'
+bash -c "$work" &
+(setsid bash -c "$work" &)
 echo ready >>"$LOG"
-while :; do sleep 1; done
+exec bash -c "$work"
 `
 )
 
@@ -186,24 +188,17 @@ func (c *command) end() {
 	}
 }
 
+// killTree kills each process that has the file lock of the command.
 func (c *command) killTree() {
-	for _, pid := range c.lockHolders() {
-		_ = syscall.Kill(pid, syscall.SIGKILL)
-	}
-	_ = c.Kill()
-}
-
-// lockHolders returns each process that has the file lock of the command.
-func (c *command) lockHolders() (pids []int) {
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/8")
 	for _, descriptor := range descriptors {
 		var pid int
 		_, _ = fmt.Sscanf(descriptor, "/proc/%d/", &pid)
 		if file, _ := os.Readlink(descriptor); file == c.alive {
-			pids = append(pids, pid)
+			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
 	}
-	return pids
+	_ = c.Kill()
 }
 
 // readLog returns the text that the command wrote so far.
@@ -225,12 +220,16 @@ func (c *command) running() bool {
 	return syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) != nil
 }
 
-// canWork is like running, but leaves out the processes that have got SIGKILL.
-func (c *command) canWork() bool {
-	return c.running() && slices.ContainsFunc(c.lockHolders(), func(pid int) bool {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have exited
-		return regexp.MustCompile("(?m)" + notKilled).Match(status)
-	})
+// lastWork waits until all processes of ignoresSIGTERM have exited, and returns when one of them last
+// worked. The kernel notes that time, so it does not depend on how soon the test looks, or on how
+// long a killed process takes to exit.
+func (c *command) lastWork(ctx context.Context) time.Time {
+	GinkgoHelper()
+	Eventually(c.running).WithContext(ctx).Should(BeFalse(), "a process of the command still runs")
+	info, err := os.Stat(c.alive)
+	Expect(err).NotTo(HaveOccurred())
+	Expect(info.Size()).NotTo(BeZero(), "the command has never worked")
+	return info.ModTime()
 }
 
 // expectReady waits until all processes of the command run.
