@@ -134,7 +134,8 @@ spec:
         startupProbe:
           tcpSocket: {port: {{ $port }}}
           periodSeconds: 1
-          failureThreshold: 60
+          {{- /* While handshakes fill the port's backlog, Linux drops the probe's connection. */}}
+          failureThreshold: {{ ternary 180 60 $tls.only }}
         # The Pod is Ready when its quarantine is over. Updates and evictions of other Pods wait for that.
         readinessProbe:
           tcpSocket: {port: {{ $port }}}
@@ -143,16 +144,22 @@ spec:
         # Every reply is good, even an error such as a full node's. While a script blocks a node, it does not
         # reply, because busy-reply-threshold is 0, and it ignores SIGTERM.
         livenessProbe:
+          {{- if $tls.only }}
+          # The probe's handshake waits behind those of all sidecars, and a restart would begin that queue anew.
+          # A full node closes connections with TLS without a reply. Only a timeout is bad: 124, or 143 in BusyBox.
+          # It must come before the 127 s after which Linux stops connecting to a node that accepts nothing.
           exec:
-            {{- if $tls.only }}
-            # A full node closes connections with TLS without a reply. Only a timeout is bad: 124, or 143 in BusyBox.
-            command: [sh, -c, "timeout 2 redis-cli --tls --insecure -p 6380 PING; case $? in 124|143) exit 1;; esac"]
-            {{- else }}
+            command: [sh, -c, "timeout 90 redis-cli --tls --insecure -p 6380 PING; case $? in 124|143) exit 1;; esac"]
+          periodSeconds: 4
+          timeoutSeconds: 95
+          failureThreshold: 2
+          {{- else }}
+          exec:
             command: [redis-cli, -p, "6379", PING]
-            {{- end }}
           periodSeconds: 4
           timeoutSeconds: 3
           failureThreshold: 3
+          {{- end }}
           terminationGracePeriodSeconds: 1
         {{- with $times.stopAfter }}
         # The node keeps serving until the sidecars count the one that was replaced before it.

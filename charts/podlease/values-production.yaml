@@ -1,0 +1,14 @@
+# Values for the first installation in production. Pass this file to each later upgrade too.
+#
+# - It needs three machines, each with room for the requests below. With fewer, Redis Pods stay Pending.
+# - Do not add it to an installation without TLS: it would cut off the running sidecars, and their
+#   apps would stop. First turn TLS on in three steps, as docs/redis.md describes.
+quorumDefaults:
+  deploy:
+    tls: {enabled: true, only: true}
+    antiAffinity: hard
+    # For 2500 sidecars. A server needs the CPU when all of them connect at once, so it has no CPU limit.
+    # The memory limit allows 7600 connections, and a sidecar has up to two.
+    resources:
+      requests: {cpu: "1", memory: 512Mi}
+      limits: {memory: 1536Mi}
