@@ -61,7 +61,7 @@ var ofHolder = []row{
 	{RunDone, planned, "the scheduled run succeeded"},
 	{AppExit, neutral, "the app exited with code 0"},
 	{Signal, neutral, "the app was asked to exit, as in a deletion or after a failed liveness probe"},
-	{AppFailed, failure, "the app crashed, did not run, or failed its trial in a rollout"},
+	{AppFailed, failure, "the app crashed, was killed, did not run, or failed its trial in a rollout"},
 	{AppUnready, failure, "the app or another container failed its readiness probe"},
 	{GivenUp, failure, "Kubernetes gave the Pod up: its machine was not Ready, or its object was gone"},
 	{ForwarderFailed, failure, "the forwarder did not answer"},
@@ -73,9 +73,9 @@ var ofHolder = []row{
 
 var ofOthers = []row{
 	{SidecarFailed, loss, "the sidecar did not answer, or restarted"},
-	{Released, neutral, "the holder released the lease, as in a rollout or a deletion; only it knew why"},
+	{Released, neutral, "the holder released the lease, but its reason is lost: it may have been a failure"},
 	{Expired, loss, "the holder stopped renewing: its machine or its sidecar died, froze or was cut off"},
-	{Unknown, neutral, "no sidecar that answers saw why"},
+	{Unknown, neutral, "no sidecar that answers saw why: it may have been a failure"},
 }
 
 // OfHolder returns the causes that a holder knows.

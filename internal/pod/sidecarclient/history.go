@@ -37,6 +37,12 @@ type Term struct {
 	Killed *bool `json:"killed,omitempty"`
 }
 
+// RecordedByHolder reports whether the sidecar with this identity, which lists the term, was its holder.
+// A term that had started earlier belongs to the sidecar's process before a restart.
+func (t Term) RecordedByHolder(identity string) bool {
+	return t.Holder == identity && !t.StartedEarlier
+}
+
 // History returns the terms that the sidecar remembers. An older sidecar answers 404.
 func (c Client) History(ctx context.Context) (h History, err error) {
 	body, _, err := c.read(ctx, http.MethodGet, "/v1/history", http.StatusOK)

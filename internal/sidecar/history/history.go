@@ -21,6 +21,13 @@ type term = sidecarclient.Term
 
 func at(t time.Time) sidecarclient.Time { return sidecarclient.Time{Time: t} }
 
+func setEnd(t *term, end time.Time, why cause.Cause) {
+	t.End = at(end)
+	t.Cause = why
+}
+
+func reopen(t *term) { setEnd(t, time.Time{}, "") }
+
 // List is one sidecar's list of terms. It is safe for concurrent use.
 type List struct {
 	identity string
@@ -32,6 +39,9 @@ type List struct {
 	ends  map[cause.Cause]uint64 // of the sidecar's own terms
 	// activeUntil is when the sidecar's own term would have ended without another renewal.
 	activeUntil time.Time
+	// contendingSince is zero while the candidate does not contend, or reaches no quorum.
+	contendingSince time.Time
+	expired         uint64 // see Expired
 }
 
 // New returns an empty list.
@@ -92,47 +102,22 @@ func (h *List) CommandEnded(killed bool) {
 
 func (h *List) note(src Source) election.Leadership {
 	l := src.Leadership()
-	h.noteOther(l, src.SinceRelease())
+	h.noteOthers(l, src.SinceRelease())
 	switch own := h.own(); {
 	case l.Active() && own == nil:
 		h.add(term{Holder: h.identity, Start: at(l.Since)})
 	case l.Active(): // also after a drain that was resumed
-		own.End, own.Cause = at(time.Time{}), ""
-	case own != nil && l.Ending.Cause == cause.Freeze && h.activeUntil.Before(l.Since):
-		own.End, own.Cause = at(h.activeUntil), cause.Freeze // Since is when the sidecar woke up
-	case own != nil:
-		own.End, own.Cause = at(l.Since), l.Ending.Cause
+		reopen(own)
+	case own == nil: // a standby
+	case l.Ending.Cause == cause.Freeze && h.activeUntil.Before(l.Since):
+		setEnd(own, h.activeUntil, cause.Freeze) // Since is when the sidecar woke up
+	default:
+		setEnd(own, l.Since, l.Ending.Cause)
 	}
 	if l.Active() {
 		h.activeUntil = l.AsOf.Add(l.ValidFor)
 	}
 	return l
-}
-
-// noteOther follows the terms of other holders.
-func (h *List) noteOther(l election.Leadership, sinceRelease time.Duration) {
-	now, last := l.AsOf, &term{Holder: h.identity}
-	if n := len(h.terms); n > 0 {
-		last = &h.terms[n-1]
-	}
-	if last.Holder != h.identity && last.Cause == "" && l.Holder != last.Holder {
-		last.End, last.Cause = at(now), cause.Unknown
-	}
-	if last.Cause == cause.Unknown && now.Sub(last.End.Time) < h.ttl/2 {
-		switch {
-		case sinceRelease >= 0 && sinceRelease < h.ttl/2: // no lease expires that soon after the last release
-			last.Cause = cause.Released
-		case l.Holder == last.Holder: // a probe was late
-			last.End, last.Cause = at(time.Time{}), ""
-		case l.Holder == h.identity:
-			// Only the next holder can tell an expiry, because not every standby gets the notice of a
-			// release. The last renewal was a TTL before.
-			last.End, last.Cause = at(last.End.Add(-min(h.ttl, last.End.Sub(last.Start.Time)))), cause.Expired
-		}
-	}
-	if l.Holder != "" && l.Holder != h.identity && (l.Holder != last.Holder || last.Cause != "") {
-		h.add(term{Holder: l.Holder, Start: at(now), StartedEarlier: len(h.terms) == 0})
-	}
 }
 
 // own returns the sidecar's own term from its start until Ended, or nil.
@@ -145,7 +130,7 @@ func (h *List) own() *term {
 
 func (h *List) lastOwn() *term {
 	for i := range slices.Backward(h.terms) {
-		if h.terms[i].Holder == h.identity {
+		if h.terms[i].RecordedByHolder(h.identity) {
 			return &h.terms[i]
 		}
 	}
@@ -165,6 +150,13 @@ func (h *List) History() sidecarclient.History {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return sidecarclient.History{Identity: h.identity, Since: at(h.since), Terms: append([]term{}, h.terms...)}
+}
+
+// Expired returns how often the sidecar has acquired the lease after it saw the last holder's expire.
+func (h *List) Expired() uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.expired
 }
 
 // Ends returns how many of the sidecar's own terms have ended, by cause.

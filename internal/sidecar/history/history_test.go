@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -17,8 +18,9 @@ import (
 type step struct {
 	second int64
 	holder string
-	why    cause.Cause // its own term has ended
-	notice bool        // a release notice has just arrived
+	why    cause.Cause    // its own term has ended
+	notice bool           // a release notice has just arrived
+	state  election.State // of a standby; empty for one that contends
 }
 
 func (step) Changed() <-chan struct{} { return nil }
@@ -33,8 +35,12 @@ func (s step) SinceRelease() time.Duration {
 func (s step) Leadership() election.Leadership {
 	now := time.Unix(s.second, 0)
 	l := election.Leadership{Holder: s.holder, AsOf: now, Since: now, Ending: election.Ending{Cause: s.why}}
-	if s.holder == "me" && s.why == "" {
-		l.Role, l.ValidFor = election.Active, 7*time.Second
+	l.State = cmp.Or(s.state, election.StateContending)
+	if s.holder == "me" && s.why == "" && s.state == "" {
+		l.Role = election.Active
+		l.State = election.StateActive
+		l.Term = "term"
+		l.ValidFor = 7 * time.Second
 	}
 	return l
 }
@@ -42,6 +48,9 @@ func (s step) Leadership() election.Leadership {
 func TestStories(t *testing.T) {
 	holds := func(second int64, holder string) step { return step{second: second, holder: holder} }
 	ends := func(second int64, why cause.Cause) step { return step{second: second, why: why} }
+	sees := func(second int64, holder string, s election.State) step {
+		return step{second: second, holder: holder, state: s}
+	}
 	for name, c := range map[string]struct {
 		steps []step
 		want  string
@@ -50,8 +59,27 @@ func TestStories(t *testing.T) {
 		"an outage may":                    {[]step{holds(1, "a"), holds(30, ""), holds(90, "a")}, "a 1-30 unknown, a 90-"},
 		"a dead holder ended a TTL before": {[]step{holds(1, "a"), holds(30, "me")}, "a 1-20 expired, me 30-"},
 		"only the next holder knows that":  {[]step{holds(1, "a"), holds(30, "b")}, "a 1-30 unknown, b 30-"},
-		"a notice shows a release":         {[]step{holds(1, "a"), {30, "b", "", true}}, "a 1-30 released, b 30-"},
+		"a notice shows a release":         {[]step{holds(1, "a"), {30, "b", "", true, ""}}, "a 1-30 released, b 30-"},
 		"a freeze ends with the lease":     {[]step{holds(1, "me"), ends(500, cause.Freeze)}, "me 1-8 freeze"},
+		"a standby without its app gets no notice": {
+			[]step{sees(1, "a", election.StateNoCommand), holds(29, "a"), holds(30, "me")}, "a 1-30 unknown, me 30-",
+		},
+		"nor does one that rests": {
+			[]step{holds(1, "a"), sees(25, "a", election.StateSteppedDown), holds(30, "me")}, "a 1-30 unknown, me 30-",
+		},
+		"nor one that is cut off": {
+			[]step{holds(1, "a"), sees(28, "", election.StateNoQuorum), holds(30, "me")}, "a 1-28 unknown, me 30-",
+		},
+		"a standby that yields acquires the lease late": {
+			[]step{holds(1, "a"), holds(30, ""), holds(37, "me"), holds(38, "me")}, "a 1-20 expired, me 37-",
+		},
+		"a restarted sidecar waits for the lease of its dead process": {
+			[]step{sees(1, "me", election.StateHeldByOther), holds(9, "me")}, "me 1-1 expired, me 9-",
+		},
+		"the keys of a lost lease are no new term": {
+			[]step{holds(1, "me"), ends(5, cause.RedisQuorum), sees(6, "me", election.StateHeldByOther), holds(15, "me")},
+			"me 1-5 redis-quorum, me 15-",
+		},
 		"a term is too short for Follow": {
 			[]step{holds(1, "me"), ends(2, cause.Pause), ends(9, cause.AppFailed)}, "me 1-2 pause, me 9-9 app-failed",
 		},
@@ -71,6 +99,7 @@ func TestStories(t *testing.T) {
 			got = append(got, text)
 		}
 		NewWithT(t).Expect(strings.Join(got, ", ")).To(Equal(c.want), name)
+		NewWithT(t).Expect(h.Expired()).To(BeEquivalentTo(strings.Count(c.want, "expired")), name)
 	}
 }
 

@@ -42,6 +42,7 @@ type Metrics struct {
 	acquire, renew, demotion *histogram
 	droppedLines             func() uint64
 	ends                     func() map[cause.Cause]uint64
+	expired                  func() uint64
 	forwarder                func() (protocol.Report, bool) // nil without a forwarder
 
 	mu     sync.Mutex
@@ -58,6 +59,7 @@ var demotionBuckets = []float64{.001, .005, .01, .025, .05, .1, .25, .5, 1, 2.5,
 func NewMetrics(build Build) *Metrics {
 	return &Metrics{
 		build: build, droppedLines: func() uint64 { return 0 }, ends: func() map[cause.Cause]uint64 { return nil },
+		expired: func() uint64 { return 0 },
 		acquire: newHistogram(roundBuckets), renew: newHistogram(roundBuckets), demotion: newHistogram(demotionBuckets),
 	}
 }
@@ -74,6 +76,9 @@ func (m *Metrics) CountDroppedLines(count func() uint64) { m.droppedLines = coun
 
 // CountEnds names the counters of ended terms. Call it before the first scrape.
 func (m *Metrics) CountEnds(count func() map[cause.Cause]uint64) { m.ends = count }
+
+// CountExpired names the counter of other holders' expired leases. Call it before the first scrape.
+func (m *Metrics) CountExpired(count func() uint64) { m.expired = count }
 
 // ObserveAcquire records an attempt that acquired the lease.
 func (m *Metrics) ObserveAcquire(d time.Duration) { m.acquire.observe(d) }
@@ -105,6 +110,9 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 		p.leadership(l)
 		p.stats(l.Lock, source.Stats())
 		p.ends(l.Lock, m.ends())
+		p.family("podlease_expired_terms_total", counter,
+			"How often this candidate acquired the lease after it saw the last holder's lease expire.")
+		p.sample(float64(m.expired()), "lock", l.Lock)
 		p.nodes(source.Nodes())
 	}
 	if label != nil {

@@ -139,6 +139,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 	}
 	s.history = history.New(s.locker.Options().Identity, s.locker.Options().TTL, time.Now())
 	s.metrics.CountEnds(s.history.Ends)
+	s.metrics.CountExpired(s.history.Expired)
 	s.standing = s.newStanding()
 	s.metrics.Watch(s.candidate, s.kubernetes.labelStatus())
 	return nil

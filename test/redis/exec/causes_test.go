@@ -31,6 +31,13 @@ func termsOf(s *sidecartest.Sidecar) func(context.Context) ([]string, error) {
 	}
 }
 
+func expiredTerms(ctx context.Context, s *sidecartest.Sidecar) float64 {
+	GinkgoHelper()
+	n, found, err := s.Metric(ctx, "podlease_expired_terms_total")
+	Expect(found, err).To(BeTrue())
+	return n
+}
+
 var _ = Describe("The end of a term", func() {
 	var (
 		redis []*redistest.Server
@@ -75,6 +82,11 @@ var _ = Describe("The end of a term", func() {
 		}, cause.Deletion, "info", false),
 		Entry("a signal, as after a failed liveness probe", signal(syscall.SIGTERM), cause.Signal, "info", false),
 		Entry("a crash", signal(syscall.SIGUSR1), cause.AppFailed, "warning", false),
+		Entry("a frozen podlease exec", func(ctx context.Context) {
+			signal(syscall.SIGSTOP)(ctx)
+			Eventually(ctx, termsOf(first)).Should(ContainElement(MatchRegexp(`first: \w`)))
+			signal(syscall.SIGCONT)(ctx)
+		}, cause.Freeze, "warning", true),
 		Entry("too few Redis nodes", func(context.Context) { redis[0].Kill() }, cause.RedisQuorum, "warning", true),
 	)
 
@@ -94,15 +106,34 @@ var _ = Describe("The end of a term", func() {
 		Eventually(ctx, termsOf(first)).Should(ContainElement("first: step-down, killed"))
 	})
 
-	DescribeTable("appears in the history of a standby", func(ctx SpecContext, end func(context.Context), want string) {
+	DescribeTable("appears in the history and the counter of a standby", func(
+		ctx SpecContext, end func(context.Context), want string, expired float64,
+	) {
 		run(ctx, sleeps)
 		second := sidecar("second", redis, "--ttl=5s")
 		Eventually(ctx, termsOf(second)).Should(HaveExactElements("first: "))
 		Eventually(ctx, func() []string { return redis[0].Client().PubSubChannels(ctx, "*").Val() }).ShouldNot(BeEmpty())
 		end(ctx)
 		Eventually(ctx, termsOf(second)).Should(HaveExactElements(want, "second: "))
+		Expect(expiredTerms(ctx, second)).To(Equal(expired))
 	},
-		Entry("as released", post("/v1/step-down"), "first: released"),
-		Entry("as expired", func(context.Context) { first.Crash() }, "first: expired"),
+		Entry("as released", post("/v1/step-down"), "first: released", 0.0),
+		Entry("as expired", func(context.Context) { first.Crash() }, "first: expired", 1.0),
 	)
+
+	It("is no expiry for a Pod whose app starts only after the release", func(ctx SpecContext) {
+		redis = nodes(1)
+		first = sidecar("first", redis, "--require-command", "--ttl=60s")
+		newLockDir().start("app", sleeps, follow(first)...).expectReady(ctx)
+		second := sidecar("second", redis, "--require-command", "--ttl=60s")
+		Eventually(ctx, termsOf(second)).Should(HaveExactElements("first: "))
+		post("/v1/pause")(ctx)
+		Eventually(ctx, first.Output).Should(ContainSubstring("LeaderReleased"))
+
+		newLockDir().start("next", sleeps, follow(second)...).expectReady(ctx)
+		// On a busy machine, the notice of the release may still reach the second sidecar.
+		Eventually(ctx, termsOf(second)).Should(HaveLen(2))
+		Expect(termsOf(second)(ctx)).To(HaveExactElements(BeElementOf("first: unknown", "first: released"), "second: "))
+		Expect(expiredTerms(ctx, second)).To(BeZero())
+	})
 })
