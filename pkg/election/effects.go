@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -119,7 +120,9 @@ func (c *Candidate) reportSecondHolder(token uint64) {
 		return
 	}
 	logging.Warn(c.cfg.Log, "two candidates were active: check the data that both wrote", "reason", err.Error())
-	c.event(Event{SecondHolder, err.Error(), token})
+	// The holder that remains may have the smaller fencing token, and only a new term gets a larger one.
+	const advice = "; if your storage now rejects the other holder's fencing token, run podlease step-down"
+	c.event(Event{SecondHolder, err.Error() + advice, token})
 }
 
 // endEvent reports the end of a term with its cause.
@@ -214,6 +217,8 @@ func (c *Candidate) observe() error {
 	}
 	if c.cfg.Commands != nil && c.cfg.Commands.Frozen() {
 		e.Workload.State, e.Workload.Reason = StateNoCommand, "podlease exec does not answer: it is frozen or suspended"
+		// Without this, the term would end as if the app had crashed.
+		c.apply(candidate.Event{Kind: candidate.Explained, Cause: cause.Freeze})
 	}
 	if c.cfg.Forwarder != nil {
 		if why := c.cfg.Forwarder.Obstacle(); why != "" {
