@@ -82,26 +82,33 @@ func (h historyReport) writeTerms(w io.Writer) {
 	fmt.Fprintln(table, "  POD\tMACHINE\tSTART\tEND\tCAUSE\tSIGKILL\tTHEN NONE ACTIVE")
 	var legend []string
 	for i, t := range h.Terms {
-		about, end, killed, gap := "", "still active", "-", "-"
+		about, end, killed := "", "still active", "-"
 		if t.Approximate {
-			about, legend = "~", append(legend, "~\tan approximate time, as a standby has seen it")
+			about = "~"
+			legend = append(legend, "~\tan approximate time, as a standby has seen it")
 		}
 		start := about + shortTime(t.Start.Time)
 		if t.StartedEarlier {
 			start = "before " + shortTime(t.Start.Time)
 		}
 		if !t.End.IsZero() {
-			end, killed, gap = about+shortTime(t.End.Time), "unknown", "until now"
+			end = about + shortTime(t.End.Time)
+			killed = "unknown"
 			legend = append(legend, plaintext.Escape(string(t.Cause))+"\t"+t.Cause.Text())
 		}
 		if t.Killed != nil {
 			killed = map[bool]string{true: "yes", false: "no"}[*t.Killed]
 		}
-		if t.GapMs != nil {
-			gap = (time.Duration(*t.GapMs) * time.Millisecond).Round(100 * time.Millisecond).String()
-			if t.Approximate || h.Terms[i+1].Approximate {
-				gap = "~" + gap
-			}
+		var gap string
+		switch isLast := i == len(h.Terms)-1; {
+		case t.End.IsZero():
+			gap = "-"
+		case t.GapMs != nil:
+			gap = about + (time.Duration(*t.GapMs) * time.Millisecond).Round(100*time.Millisecond).String()
+		case isLast && t.EndWasSeen():
+			gap = "until now"
+		default:
+			gap = "unknown"
 		}
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\n", plaintext.Escape(t.Holder), cmp.Or(t.Machine, "unknown"),
 			start, end, cmp.Or(plaintext.Escape(string(t.Cause)), "-"), killed, gap)

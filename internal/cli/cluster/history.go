@@ -33,7 +33,8 @@ type Term struct {
 	Machine string `json:"machine,omitempty"`
 	// Approximate says that only standbys have reported the term.
 	Approximate bool `json:"approximate"`
-	// GapMs is the time from its end to the next term, in which no Pod was active.
+	// GapMs is the time from its end to the next term, in which no Pod was active. It is nil unless
+	// sidecars have seen both moments.
 	GapMs *int64 `json:"gapMs,omitempty"`
 }
 
@@ -78,7 +79,7 @@ func mergeTerms(lists []sidecarclient.History) []Term {
 	var seen []sighting
 	for reporter, list := range lists {
 		for _, t := range list.Terms {
-			own := t.Holder == list.Identity
+			own := t.RecordedByHolder(list.Identity)
 			if own || !slices.ContainsFunc(lists, func(l sidecarclient.History) bool { return covers(l, t) }) {
 				seen = append(seen, sighting{Term{Term: t, Approximate: !own}, []int{reporter}})
 			}
@@ -94,7 +95,7 @@ func mergeTerms(lists []sidecarclient.History) []Term {
 	terms := []Term{}
 	for i, s := range merged {
 		if i+1 < len(merged) {
-			s.endBefore(merged[i+1].Start)
+			s.endBefore(merged[i+1].Term)
 		}
 		terms = append(terms, s.Term)
 	}
@@ -107,7 +108,7 @@ const clockSlack = time.Second
 // covers reports whether a holder's own list has the term that a standby has seen.
 func covers(own sidecarclient.History, seen sidecarclient.Term) bool {
 	return own.Identity == seen.Holder && slices.ContainsFunc(own.Terms, func(t sidecarclient.Term) bool {
-		return t.Holder == seen.Holder && t.Start.Before(seen.Start.Add(clockSlack))
+		return t.RecordedByHolder(own.Identity) && t.Start.Before(seen.Start.Add(clockSlack))
 	})
 }
 
@@ -127,21 +128,28 @@ func (s *sighting) absorb(next sighting) bool {
 	// A standby that was cut off ends a term too early, and one without the notice of a release too late.
 	certainty := []cause.Cause{cause.Unknown, "", cause.Expired, cause.Released}
 	if slices.Index(certainty, next.Cause) > slices.Index(certainty, s.Cause) {
-		s.End, s.Cause = next.End, next.Cause
+		s.End = next.End
+		s.Cause = next.Cause
 	}
 	return true
 }
 
 // endBefore relates a term to the next one. A standby notices an end up to a TTL late. A holder's own
 // times stay, because they may show that two Pods were active.
-func (t *Term) endBefore(next sidecarclient.Time) {
+func (t *Term) endBefore(next Term) {
 	if t.Approximate && t.Cause == "" {
-		t.End, t.Cause = next, cause.Unknown
+		t.End = next.Start
+		t.Cause = cause.Unknown
 	}
-	if t.Approximate && t.End.After(next.Time) {
-		t.End = next
+	if t.Approximate && t.End.After(next.Start.Time) {
+		t.End = next.Start
 	}
-	if !t.End.IsZero() {
-		t.GapMs = new(max(next.Sub(t.End.Time).Milliseconds(), 0))
+	// A standby also notices a start up to a TTL late, which would turn a hand-over into an outage.
+	if t.EndWasSeen() && !next.Approximate {
+		t.GapMs = new(max(next.Start.Sub(t.End.Time).Milliseconds(), 0))
 	}
 }
+
+// EndWasSeen reports whether a sidecar has seen the term end. With an unknown cause, End is only when
+// a standby stopped seeing the holder, which may have died long before, or may still be active.
+func (t *Term) EndWasSeen() bool { return !t.End.IsZero() && t.Cause != cause.Unknown }

@@ -9,7 +9,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 )
 
-// listOf reads "identity: holder start end cause, …", with times in seconds.
+// listOf reads "identity: holder start end cause, …", with times in seconds. A minus before the
+// start marks a term that had started earlier.
 func listOf(text string) (h sidecarclient.History) {
 	h.Identity, text, _ = strings.Cut(text, ": ")
 	for entry := range strings.SplitSeq(text, ", ") {
@@ -18,7 +19,8 @@ func listOf(text string) (h sidecarclient.History) {
 		if n, _ := fmt.Sscan(entry, &t.Holder, &start, &end, &t.Cause); n == 4 {
 			t.End.Time = time.Unix(end, 0)
 		}
-		t.Start.Time = time.Unix(start, 0)
+		t.StartedEarlier = start < 0
+		t.Start.Time = time.Unix(max(start, -start), 0)
 		h.Terms = append(h.Terms, t)
 	}
 	return h
@@ -41,7 +43,14 @@ func TestMergeTerms(t *testing.T) {
 		},
 		"a Pod that is gone had two terms": {
 			"a: x 10 20 unknown, x 60 70 released, b 70", "b: x 11 21 unknown, x 61 70 released, b 70",
-			"~x unknown 40s, ~x released 0s, b",
+			"~x unknown, ~x released 0s, b",
+		},
+		"a resting standby sees the next holder late": {
+			"a: a 10 20 step-down, x 31 50 released, b 50", "b: b 50", "a step-down, ~x released 0s, b",
+		},
+		"an end that no sidecar saw may hide an outage": {"a: x 10 40 unknown, b 40", "b: b 40", "~x unknown, b"},
+		"a restarted sidecar has seen its own lease expire": {
+			"a: a -32 32 expired, a 40", "b: a 10", "~a expired 8s, a",
 		},
 	} {
 		var got []string
@@ -50,8 +59,11 @@ func TestMergeTerms(t *testing.T) {
 			if term.Approximate {
 				text = "~" + text
 			}
+			if term.Cause != "" {
+				text += " " + string(term.Cause)
+			}
 			if term.GapMs != nil {
-				text += fmt.Sprintf(" %s %ds", term.Cause, *term.GapMs/1000)
+				text += fmt.Sprintf(" %ds", *term.GapMs/1000)
 			}
 			got = append(got, text)
 		}
