@@ -56,6 +56,9 @@ func (r *Relay) dispatch(p *port) {
 // chosen this Pod, like a monitor, and reaches the app.
 func (r *Relay) shed(p *port) {
 	for c := range p.each(queued) {
+		// Otherwise one open stream would keep the stopping app alive, and all other clients out, for
+		// the whole grace period.
+		r.stateMachine.Waits(r.now)
 		switch {
 		case c.fromPeer:
 			p.stats.Unready++

@@ -116,7 +116,7 @@ func (m *StateMachine) ends() bool {
 	return m.permit.Stage == protocol.Exiting || m.permit.Stage == protocol.Finishing
 }
 
-// Waits records that a new connection waits. The first one counts, even if its client gives up.
+// Waits records that a new connection waits. The first one counts, even if its client gives up or is refused.
 func (m *StateMachine) Waits(now time.Duration) {
 	if m.ends() {
 		m.overdueAt = min(m.overdueAt, now+min(maxFinishWait, m.maxWait/3))

@@ -19,6 +19,7 @@ type orders struct {
 	conflict                 bool   // another Pod of the lock has other Redis nodes
 	priority, limit          int    // the user's priority, and the controller's limit for it
 	stepDown, turn           string // each new value counts once
+	app                      string // the name of the app's container
 	unready                  string // the containers that the kubelet calls unready
 	othersUnready            bool   // one of them is not the app's
 	earlyExit                string // when another container last exited soon after its start; later times sort last
@@ -52,7 +53,8 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	}
 	o.copy = a[annotations.Copy] != annotations.CopyContend && (o.stripped || a[annotations.Copy] != "")
 	o.stepDown, o.turn, o.unready = a[annotations.StepDown], a[annotations.Turn], a[annotations.Unready]
-	o.othersUnready = o.unready != "" && o.unready != appContainer(a)
+	o.app = appContainer(a)
+	o.othersUnready = o.unready != "" && o.unready != o.app
 	o.lockPaused, o.conflict = a[annotations.LockPaused] != "", a[annotations.Conflict] != ""
 	switch value := a[annotations.Paused]; value {
 	case "", annotations.False, annotations.True:

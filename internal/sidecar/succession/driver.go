@@ -251,6 +251,8 @@ func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	if d.health != nil {
 		_, why = d.health.Healthy()
 		f.failing = d.health.Failing()
+	} else if command { // only the kubelet can run the probe
+		f.failing = d.cfg.Command.Failing(f.pod.app)
 	}
 	if d.cfg.Required != nil { // the app may have recovered already, because it no longer leads
 		verdicts := d.cfg.Required.Verdicts()

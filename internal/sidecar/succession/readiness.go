@@ -71,15 +71,16 @@ const (
 //   - While there is an offer, an unready holder steps down.
 type readiness struct {
 	app
-	last       facts
-	since      time.Duration // the last change of the term or of the readiness
-	progress   progress
-	wasReady   bool // in this term, however briefly
-	succession succession
-	handOvers  int           // since the app last worked as the holder
-	staleUntil time.Duration // until then, "ready" may be a result from the last term
-	keepUntil  time.Duration // see catchUp
-	yieldUntil time.Duration // see offerGap
+	last             facts
+	since            time.Duration // the last change of the term or of the readiness
+	progress         progress
+	wasReady         bool // in this term, however briefly
+	succession       succession
+	failedAtHandOver bool          // the app failed its own probe when the last hand-over began
+	handOvers        int           // since the app last worked as the holder
+	staleUntil       time.Duration // until then, "ready" may be a result from the last term
+	keepUntil        time.Duration // see catchUp
+	yieldUntil       time.Duration // see offerGap
 }
 
 func (r *readiness) advise(now time.Duration, f facts) (a advice) {
@@ -92,7 +93,9 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 		endsAnyway := f.retired || f.requiredFailed && !a.tolerate
 		unready := !f.ready && !endsAnyway
 		a.ask = unready && now >= r.since+r.wait(f)
-		a.shed = unready && r.wasReady // during a start, clients do better to wait
+		// During a start, clients do better to wait. And an app that passes its own probe can serve them,
+		// although another container is unready, or the kubelet's verdict is out of date.
+		a.shed = unready && r.wasReady && f.failing
 		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
 	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
 		a.ask, a.yield = true, readyStandby
@@ -105,11 +108,14 @@ func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 		a.yield = a.ask && readyStandby
 	}
 	if a.handOver {
-		r.succession, r.handOvers = handingOver, r.handOvers+1
+		r.succession = handingOver
+		r.handOvers++
+		r.failedAtHandOver = f.failing
 	}
 	a.yield = a.yield || r.succession == handingOver
 	// The stop can take the whole grace period. Clients that wait for so long would overload the next app.
-	a.shed = r.isLenient(f) && (a.shed || r.succession == handingOver)
+	failedAppStops := r.succession == handingOver && r.failedAtHandOver
+	a.shed = r.isLenient(f) && (a.shed || failedAppStops)
 	return a
 }
 

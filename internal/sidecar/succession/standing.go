@@ -26,7 +26,7 @@ type facts struct {
 	podEnds        bool // the Pod is about to end
 	ready          bool
 	requiredFailed bool // a required probe has called the app unhealthy since the last decision
-	failing        bool // the last check failed, even if the app still counts as ready
+	failing        bool // the app's own last check failed, even if it still counts as ready
 	others         offerState
 	relief         offerState // the offer to relieve this candidate
 }

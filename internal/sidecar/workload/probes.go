@@ -139,6 +139,18 @@ func (p *Probes) Started(container string, kind probe.Kind) bool {
 	})
 }
 
+// Failing reports whether the container's latest readiness probe in the present term has failed.
+func (p *Probes) Failing(container string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.followTerm()
+	return p.term != "" && slices.ContainsFunc(p.entries, func(e entry) bool {
+		named := e.Container == container && e.Kind == probe.Readiness
+		failed := !e.since.IsZero() && !e.succeeds
+		return (named || !p.listed) && failed
+	})
+}
+
 // Verdict returns the verdict in a term, or that of a standby for an empty term. It also begins the
 // checks that are due, so call it often. Wait waits for them.
 func (p *Probes) Verdict(ctx context.Context, term string) (v Verdict) {

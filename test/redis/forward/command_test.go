@@ -264,9 +264,66 @@ var _ = Describe("A command that listens before it is ready", func() {
 		Eventually(visit).WithArguments(active).Should(Equal(secondIP))
 	})
 
+	It("loses its open stream soon after the first client was refused during its stop", func() {
+		workload.SidecarArgs = append(workload.SidecarArgs, "--grace-period=5m")
+		workload.ForwarderArgs = []string{"--max-wait=6s"}
+		start(false, slowArgument)
+		startCommand(standby)
+		ready.Store(true)
+		Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
+		stream := expectText(connect(standby), firstIP)
+		ready.Store(false)
+		Eventually(command.Output).Should(ContainSubstring("the app got SIGTERM"))
+		expectRefusal(standby)
+		expectReset(stream)
+	})
+
+	It("loses no client while it stops because another container is unready", func() {
+		workload.SidecarArgs = append(workload.SidecarArgs, "--grace-period=5m")
+		withoutAnnotations := slices.Clone(workload.SidecarArgs)
+		annotate := withAnnotations()
+		start(true, slowArgument)
+		workload.SidecarArgs = append(withoutAnnotations, "--require-command", "--app-probe={}")
+		next := workload.Start(thirdIP, "no-command")
+		startCommand(next)
+		ready.Store(true)
+		Expect(visit(next)).To(Equal(firstIP))
+
+		annotate("exporter", "")
+		Eventually(command.Output).Should(ContainSubstring("the app got SIGTERM"))
+		ready.Store(false) // as most apps do while they stop
+		waiting := []*net.TCPConn{connect(active), connect(next)}
+		expectMetric(active, "connections", `state="waiting"`, len(waiting))
+		Expect(command.Signal(syscall.SIGHUP)).To(Succeed())
+		for _, conn := range waiting {
+			expectRest(conn, thirdIP)
+		}
+	})
+
 	It("stays reachable if it becomes ready only through a request", func() {
 		workload.ForwarderArgs = []string{"--max-wait=2s"}
 		start(true)
 		Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
 	})
+})
+
+var _ = It("A command with an exec probe gets clients again when it passes, despite an outdated annotation", func() {
+	annotate := withAnnotations()
+	workload.SidecarArgs = append(workload.SidecarArgs, "--require-command",
+		`--app-probe={"lenient":true,"liveness":true}`, `--pod-probes=[{"container":"app","kind":"readiness"}]`)
+	active, standby := workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
+	startCommand(active)
+	active.WaitState("active")
+	probed := func(passed bool) {
+		active.Post(fmt.Sprintf("/v1/command/probed?container=app&kind=readiness&age=1us&passed=%t", passed))
+	}
+	probed(true)
+	Expect(visit(standby)).To(Equal(firstIP))
+
+	probed(false)
+	Consistently(visit, "500ms").WithArguments(standby).Should(Equal(firstIP), "the failureThreshold is not reached")
+	annotate("app", "")
+	Eventually(visit).WithArguments(standby).Should(ContainSubstring(syscall.ECONNRESET.Error()))
+	probed(true)
+	Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
 })

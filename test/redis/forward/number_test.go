@@ -74,6 +74,7 @@ func withAnnotations() (annotate func(unready, earlyExit string)) {
 	dir := GinkgoT().TempDir()
 	annotate = func(unready, earlyExit string) {
 		text := fmt.Appendf(nil, "podlease.io/unready=%q\npodlease.io/early-exit=%q\n", unready, earlyExit)
+		text = fmt.Appendf(text, "podlease.io/status=%q\n", `{"app":"app"}`)
 		Expect(os.WriteFile(filepath.Join(dir, "next"), text, 0o600)).To(Succeed())
 		Expect(os.Rename(filepath.Join(dir, "next"), filepath.Join(dir, "annotations"))).To(Succeed())
 	}
