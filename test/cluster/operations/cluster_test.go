@@ -33,6 +33,7 @@ var machines = []string{"node1", "node2", "node3"}
 type cluster struct {
 	api        kubernetes.Interface
 	chart, tag string
+	tool       string // the program podlease, of the same release
 	// capacity is the CPU of one machine, in millicores.
 	capacity int64
 	// helm is locked during an upgrade and during an outage of the API server. Helm cannot continue an
@@ -76,6 +77,8 @@ func openCluster(t *testing.T) *cluster {
 	tree, tag, err := testcluster.Source(ctx, *releaseName)
 	g.Expect(err).NotTo(HaveOccurred())
 	c.chart, c.tag = tree.Path("charts/podlease"), tag
+	c.tool = filepath.Join(t.TempDir(), "podlease")
+	g.Expect(tree.Run(ctx, "go", "build", "-buildvcs=false", "-o", c.tool, "./cmd/podlease")).Error().NotTo(HaveOccurred())
 	if !*reuse {
 		c.install(t, tree)
 	}

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/gomega"
@@ -66,6 +67,7 @@ func (c *cluster) compare(t *testing.T, incidents []incident) {
 			t.Errorf("%s has not got over its incident, so it is no control", workloads[2*n+1].Name)
 		}
 	}
+	r.judgeReports()
 }
 
 func (r *run) measure(w workload) outcome {
@@ -73,6 +75,9 @@ func (r *run) measure(w workload) outcome {
 		return outcome{}
 	}
 	began, before := boottime.Now(), len(r.seen.notesOf(w))
+	if w.Incident.mayEndApp() {
+		defer r.mayEndTerms(w.Name, cause.AppFailed)()
+	}
 	r.cause(w)
 	over := boottime.Now()
 	sleep(r.t.Context(), steady)
@@ -88,6 +93,11 @@ func (r *run) measure(w workload) outcome {
 	}
 }
 
+// mayEndApp reports whether the app may crash, be killed by its kubelet, or fail to start.
+func (in incident) mayEndApp() bool {
+	return !slices.Contains([]appFault{longJob, overload, flap}, in.Fault)
+}
+
 // hangsForGood reports whether Kubernetes alone never ends the incident.
 func (in incident) hangsForGood() bool { return in.Fault == hang && !in.Liveness }
 
@@ -100,6 +110,9 @@ func (in incident) allows(alone outcome) outcome {
 		worst.recovery, worst.failed = worst.recovery+d, worst.failed+int(d.Seconds())*usualRate
 	}
 	switch {
+	case in.OfHolder: // the role moves, and the clients wait for that
+		worst.restarts++
+		worst.failed = 0
 	case in.Fault == flap, in.Fault == unusedPort: // the app itself can serve each client
 		worst.failed = 0
 	case in.Fault == lateDatabase: // the old app starts again, and a second trial follows a minute later

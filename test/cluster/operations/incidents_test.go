@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/testkit/journal"
 )
 
@@ -28,7 +29,7 @@ const (
 	hang         appFault = "hang"
 	lateDatabase appFault = "late-database" // a new version cannot start at first
 	unusedPort   appFault = "unused-port"   // it lists such a port, crashes, and later hands over during a request
-	flap         appFault = "flap"          // a standby's second container is unready, three times for 2 s
+	flap         appFault = "flap"          // a second container is unready, three times for 2 s
 )
 
 // incident is a fault, and the app that has it.
@@ -38,6 +39,10 @@ type incident struct {
 	// Lasts is the length of an outage, a job or an overload, and how late a database is.
 	Lasts, Grace time.Duration
 	Jobs         int
+	// Stream gives a server a client whose request never ends.
+	Stream bool
+	// OfHolder means that the flap hits the active Pod, and not a standby.
+	OfHolder bool
 }
 
 const usualGrace = 30 * time.Second
@@ -56,6 +61,7 @@ var everydayIncidents = []incident{
 // drawIncidents returns four incidents with different faults.
 func drawIncidents(seed uint64) (drawn []incident) {
 	random := rand.New(rand.NewPCG(seed, 2))
+	variants := rand.New(rand.NewPCG(seed, 3)) // with their own source, they do not change the faults of a seed
 	faults := []appFault{outage, longJob, overload, crash, hang, lateDatabase, unusedPort, flap}
 	for _, n := range random.Perm(len(faults))[:4] {
 		in := incident{
@@ -71,17 +77,24 @@ func drawIncidents(seed uint64) (drawn []incident) {
 			in.Server = true
 		case outage, crash, hang:
 		}
+		in.Stream = variants.IntN(3) > 0 && in.hasService()
+		in.OfHolder = variants.IntN(2) == 0 && in.Fault == flap
 		drawn = append(drawn, in)
 	}
 	return drawn
 }
 
+// hasService is false for an unused port, because another client would limit the time of the slow request.
+func (in incident) hasService() bool { return in.Server && in.Fault != unusedPort }
+
 // workloads returns the app under podlease, and its control: one replica with the same probes.
 func (in incident) workloads(number int) (ours, alone workload) {
 	named := func(side string) workload {
 		w := workload{Name: fmt.Sprint(in.Fault, "-", number, "-", side), Command: "shop", Incident: &in}
-		w.ByNumber, w.Patient = in.Fault == flap, in.Fault != overload
-		if in.Server && in.Fault != unusedPort { // another client would limit the time of the slow request
+		w.ByNumber = in.Fault == flap && !in.OfHolder // behind a number, any hand-over may fail a request
+		w.Patient = in.Fault != overload
+		w.Stream = in.Stream
+		if in.hasService() {
 			w.Selector = "app: " + w.Name
 		}
 		return w
@@ -122,10 +135,12 @@ func (r *run) cause(w workload) {
 		r.stopDuringRequest(w)
 	case flap:
 		pod, _ := r.writer(w)
-		pods := r.view.Load().named(r.namespace, w.Name)
-		standby := pods[max(0, slices.IndexFunc(pods, func(p corev1.Pod) bool { return p.Name != pod.Name }))]
+		if !in.OfHolder {
+			pods := r.view.Load().named(r.namespace, w.Name)
+			pod = pods[max(0, slices.IndexFunc(pods, func(p corev1.Pod) bool { return p.Name != pod.Name }))]
+		}
 		for range 3 {
-			r.during(2*time.Second, r.order(w, standby.Name))
+			r.during(2*time.Second, r.order(w, pod.Name))
 			sleep(ctx, 10*time.Second)
 		}
 	}
@@ -146,6 +161,7 @@ func (r *run) stopDuringRequest(w workload) {
 	pod, _ := r.writer(w)
 	stop := r.kubectl("delete", "pod", pod.Name, "--wait=false")
 	if w.singleton() {
+		defer r.mayEndTerms(w.Name, cause.StepDown)()
 		stop = r.kubectl("annotate", "pod", pod.Name, "podlease.io/step-down=now")
 	}
 	port := 0

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/testkit/testcluster"
 )
 
@@ -41,10 +42,15 @@ func (r *run) breakMachine(machine string, f fault) (end func()) {
 		r.broken[machine] = f
 	}
 	set(f)
+	endCause := func() {}
+	if f.cutsOff() {
+		endCause = r.mayEndTerms(allWorkloads, cause.Expired)
+	}
 	undo := r.lasting(string(f)+" of "+machine, commands[0], commands[1])
 	return func() {
 		undo()
 		set("")
+		endCause()
 	}
 }
 
@@ -58,8 +64,13 @@ func (r *run) lasting(name string, begin, end []string) func() {
 }
 
 func (r *run) cordon(machine string) (end func()) {
-	return r.lasting("cordon of "+machine,
+	endCause := r.mayEndTerms(allWorkloads, cause.Cordon)
+	uncordon := r.lasting("cordon of "+machine,
 		[]string{"kubectl", "cordon", machine}, []string{"kubectl", "uncordon", machine})
+	return func() {
+		uncordon()
+		endCause()
+	}
 }
 
 // drain gives up after the limit, because a budget may refuse, and a machine may be dead.

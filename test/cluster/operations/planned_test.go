@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/testkit/journal"
 
 	. "github.com/onsi/gomega"
@@ -83,6 +84,7 @@ func (r *run) begin(op plannedOperation, subject, control workload) (end func())
 	case cordon:
 		return r.cordon(holder.Spec.NodeName)
 	case stepDown:
+		defer r.mayEndTerms(subject.Name, cause.StepDown)()
 		r.log("step-down of", holder.Name)
 		r.must("", r.kubectl("annotate", "--overwrite", "pod/"+holder.Name,
 			fmt.Sprint("podlease.io/step-down=", time.Now().Unix()))...)

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/podlease/podlease/internal/lease/cause"
 )
 
 var (
@@ -37,7 +39,8 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-// round has planned operations, and then overlapping ones with faults. After each, everything must recover.
+// round has pauses, planned operations, and then overlapping ones with faults and more pauses. After
+// each part, everything must recover.
 func (c *cluster) round(t *testing.T, seed uint64) {
 	s := drawSetting(seed)
 	t.Logf("the round of -seed %d: %+v", seed, s)
@@ -45,20 +48,36 @@ func (c *cluster) round(t *testing.T, seed uint64) {
 		enforcePolicies(t)
 	}
 	r := c.start(t, s.workloads()...)
+	pauses := rand.New(rand.NewPCG(seed, 4))
+	r.pauseWhileHealthy(drawPauses(pauses))
+	if t.Failed() {
+		return
+	}
+	r.recover()
 	r.maintain(s, r.workloads[0], r.workloads[1])
 	if t.Failed() {
 		return
 	}
 	t.Log("recovered after", r.recover())
+	r.judgeReports()
 
+	defer r.mayEndTerms(allWorkloads, cause.AppFailed)() // a fault may end the trial of a rollout
 	r.whileFull(s.Full, func() {
 		var operations sync.WaitGroup
 		for _, op := range r.draw(rand.New(rand.NewPCG(seed, 0))) {
 			operations.Go(op)
 		}
+		for _, p := range drawPauses(pauses) {
+			operations.Go(func() {
+				if sleep(t.Context(), p.delay) {
+					_ = r.pause(p.workload, p.lasts) // during a fault, the tool may refuse to confirm it
+				}
+			})
+		}
 		operations.Wait()
 	})
 	t.Log("recovered after", r.recover())
+	r.judgeReports()
 
 	for _, w := range r.workloads {
 		t.Logf("%s, while it could: no work for %v, no answer for %v; %d of its requests failed, %d were answered", w.Name,

@@ -38,6 +38,7 @@ type run struct {
 	mu     sync.Mutex
 	broken map[string]fault
 	diary  []string // the operations so far
+	causes possibleCauses
 }
 
 // start deploys the workloads, and returns when they work. At the end of the test, it judges what was seen.
@@ -76,12 +77,19 @@ func (c *cluster) start(t *testing.T, workloads ...workload) *run {
 			r.addresses[w.Name] = address
 			watchers.Go(func() { r.call(ctx, w, address, usualRate) })
 		}
+		if address := r.addresses[w.Name]; w.Stream {
+			watchers.Go(func() {
+				if keepStreamOpen(ctx, address) == 0 {
+					t.Errorf("the stream of %s was never open", w.Name)
+				}
+			})
+		}
 	}
 	watchers.Go(func() {
 		for sleep(ctx, time.Second) {
 			v := r.look(ctx, *r.view.Load())
 			r.view.Store(&v)
-			r.seen.add(v.allows(r.namespace, workloads), v.completeJobs())
+			r.seen.add(v.allows(r.namespace, r.unpaused()), v.completeJobs())
 		}
 	})
 	r.spreadRedis()

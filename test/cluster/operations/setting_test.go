@@ -56,12 +56,13 @@ func drawSetting(seed uint64) setting {
 	}
 	others := []plannedOperation{eviction, cordon, stepDown, chartUpgrade}
 	s.Planned = slices.Insert([]plannedOperation{others[random.IntN(len(others))]}, random.IntN(2), rollout)
+	s.Stream = percent(50) && s.Subject == server.Name && !s.BusyBox
 	return s
 }
 
 // workloads returns the subject, the control, and then the other workloads.
 func (s setting) workloads() []workload {
-	all := slices.Concat(deployments, []workload{control, cron})
+	all := slices.Concat(deployments, []workload{control, lingerer, cron})
 	all[len(all)-1].Alone = s.SingleCronJob
 	var compared, others []workload
 	for _, w := range all {

@@ -38,6 +38,8 @@ type traits struct {
 	CPULimit                  bool
 	// Policy adds the NetworkPolicy that docs/traffic.md asks for.
 	Policy bool
+	// Stream adds a client whose request never ends.
+	Stream bool
 }
 
 var (
@@ -51,6 +53,9 @@ var (
 	cron  = workload{Name: "cron", Command: "job", Cron: true,
 		Annotations: "podlease.io/mode: cron, podlease.io/lock: NAMESPACE/cron"}
 	control = workload{Name: "control", Command: "work", Selector: "app: control"}
+	// lingerer works on after its stop signal, so each round has a pause that must wait.
+	lingerer = workload{Name: "lingerer", Command: "work", Annotations: worker.Annotations,
+		traits: traits{StopSeconds: 15}}
 )
 
 func (w workload) singleton() bool { return w.Annotations != "" }

@@ -95,12 +95,23 @@ func seconds(variable string) time.Duration {
 }
 
 func serve(ctx context.Context) {
-	server := http.Server{Addr: ":8080", ReadHeaderTimeout: time.Second,
-		Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
+	routes := http.NewServeMux()
+	routes.HandleFunc("/", func(http.ResponseWriter, *http.Request) {})
+	routes.HandleFunc("/stream", stream)
+	server := http.Server{Addr: ":8080", ReadHeaderTimeout: time.Second, Handler: routes}
 	context.AfterFunc(ctx, func() { _ = server.Shutdown(context.Background()) })
 	time.Sleep(seconds("START"))
 	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
 		fail(err)
+	}
+}
+
+// stream answers until its client leaves, even after SIGTERM.
+func stream(w http.ResponseWriter, r *http.Request) {
+	for r.Context().Err() == nil {
+		fmt.Fprint(w, ".")
+		_ = http.NewResponseController(w).Flush() // an error also ends the context
+		time.Sleep(step)
 	}
 }
 

@@ -78,6 +78,8 @@ func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case s.hangs.Load():
 		select {}
 	case r.URL.Path == "/live":
+	case r.URL.Path == "/stream":
+		stream(w, r)
 	case r.URL.Path == "/slow":
 		time.Sleep(slowTime)
 	case applies("outage"), s.busy.Load():
