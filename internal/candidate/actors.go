@@ -75,6 +75,15 @@ func (m *StateMachine) appGoneBy() time.Duration {
 	return m.budgetEnd()
 }
 
+// Halted reports whether the workload has stopped, and cannot begin another term by itself. A pause
+// of the control API does not count, because the workload can end it.
+func (m *StateMachine) Halted() bool {
+	o := &m.orders
+	barred := o.pauseReason != "" || o.shutdown || m.ran != ""
+	stopped := m.now >= m.mayActUntil && m.acts == [actors]bool{}
+	return barred && stopped && !m.Holding()
+}
+
 // decideStopping releases the lease when nothing can act any more. While the workload runs after
 // the drain timeout, only the expiry of the lease is safe.
 func (m *StateMachine) decideStopping() bool {

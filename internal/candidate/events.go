@@ -112,6 +112,7 @@ type orders struct {
 func (m *StateMachine) record(e Event) {
 	switch e.Kind {
 	case Start:
+		m.mayActUntil = m.now + m.settings.TTL // an earlier process may have crashed in its term
 		m.kept = e.Orders
 		m.orders.paused, m.orders.rest = m.orders.paused || e.Orders.Paused, max(m.orders.rest, e.Orders.Rest)
 		m.start(Publish, answerLimit)

@@ -38,12 +38,14 @@ type StateMachine struct {
 	lossReason       string        // why the last lease or attempt ended; empty once a candidate holds the lock
 	ran              string        // says where and when the scheduled run succeeded; empty before
 	activeAt         time.Duration // when the candidate last became active
+	mayActUntil      time.Duration // the workload may act under a present or earlier lease until this time
 	acts             [actors]bool
 	failures         int // consecutive commands that failed soon after their start
 }
 
 // Settings configure a StateMachine.
 type Settings struct {
+	TTL           time.Duration
 	StopBudget    time.Duration
 	Grace         time.Duration // how long a command or a forwarder may finish after a planned end
 	DrainTimeout  time.Duration // how long to wait after Shutdown until the workload has stopped
@@ -182,7 +184,7 @@ const tokenRest = 2 * time.Second
 
 // New returns a state machine. It does nothing before the event Start.
 func New(settings Settings) *StateMachine {
-	return &StateMachine{settings: settings, job: job{until: timing.Never}}
+	return &StateMachine{settings: settings, job: job{until: timing.Never}, mayActUntil: timing.Never}
 }
 
 // Phase returns what the candidate is doing.
@@ -357,6 +359,7 @@ func (m *StateMachine) enter(why cause) {
 	case Active:
 		m.activeAt, m.term.reportedStopped = m.now, false // the workload acts now, so an earlier report does not count
 		m.term.finishBy = 0
+		m.mayActUntil = timing.Never
 	case Stopping:
 		if why == causeWorkload && m.workloadObstacle.State == StateNoCommand {
 			m.orders.rest = m.countRun(true) // podlease exec was killed or is frozen, so it cannot report a failure
@@ -365,6 +368,7 @@ func (m *StateMachine) enter(why cause) {
 		m.term.reportedStopped = m.term.reportedStopped || !m.term.tokenKnown // no workload acted in this term
 		m.start(Publish, answerLimit)
 	case Releasing:
+		m.mayActUntil = m.now
 		m.start(Release, answerLimit)
 		if why == causeStopped && m.term.tokenKnown && !m.term.lost {
 			m.emit(Effect{Kind: Released, Token: m.term.fencingToken, Cause: m.term.cause})

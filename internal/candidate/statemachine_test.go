@@ -70,6 +70,7 @@ func newStory(t *testing.T, settings Settings) *story {
 	t.Helper()
 	settings.StopBudget, settings.DrainTimeout = 2500*time.Millisecond, 25*time.Second
 	settings.TokenTimeout, settings.Retry = 6*time.Second, 200*time.Millisecond
+	settings.TTL = 10 * time.Second
 	return &story{t: t, stateMachine: New(settings), now: start, answer: map[EffectKind]string{}, token: 6}
 }
 
@@ -133,6 +134,9 @@ func (s *story) command(d *datadriven.TestData) {
 	case "ending":
 		e := s.stateMachine.Ending()
 		s.note("deletion: %s; grace period: %v", [...]string{"none", "possible", "likely", "certain"}[e.Deletion], e.Grace)
+	case "halted":
+		s.step(Event{Kind: Tick})
+		s.note("halted: %v", s.stateMachine.Halted())
 	case "priority":
 		p, _ := strconv.Atoi(d.CmdArgs[0].Key)
 		s.tell(Event{Kind: Prioritize, Priority: p})

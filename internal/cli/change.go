@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
@@ -22,6 +24,31 @@ const withoutCluster = "without-cluster"
 type flagGroup interface {
 	addFlags(f *settings.Flags)
 	check(f *settings.Flags) error
+}
+
+// timeoutFlag is --timeout of a command that waits for the effect of its change.
+type timeoutFlag struct {
+	waitsFor string
+	value    time.Duration
+}
+
+func (o *timeoutFlag) addFlags(f *settings.Flags) {
+	f.Duration(&o.value, 2*time.Minute, settings.Flag{
+		Name: "timeout", Usage: "how long to wait for " + o.waitsFor + "; 0s does not wait",
+		Allowed: "a duration of at least 0s, such as 30s",
+	})
+}
+
+func (o *timeoutFlag) check(f *settings.Flags) error {
+	if o.value < 0 {
+		return f.Reject("timeout", o.value.String(), f.Allowed("timeout"))
+	}
+	return nil
+}
+
+// printLine prints a line that may have text from a Pod.
+func (t *tool) printLine(format string, args ...any) {
+	fmt.Fprintln(t.Stdout, plaintext.Escape(fmt.Sprintf(format, args...)))
 }
 
 func (t *tool) changeCommand(c *cobra.Command, change changeFunc, groups ...flagGroup) *cobra.Command {

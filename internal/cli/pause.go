@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,20 +21,32 @@ import (
 
 const pauseRights = "You need permission to list and patch Pods, and to list, create and patch that ConfigMap."
 
-const pauseShared = `If other clusters or namespaces share the lock, pause it in each of them. With permission to get
-pods/proxy, the command watches for a holder there. If it sees one, it names it and exits with 1.
-The Pods here are paused all the same.`
+const pauseAbout = `Stops the app, and waits until each Pod has confirmed that. The active Pod ends its term, and no Pod
+takes over until you run podlease resume. With the mode ask, only the task that asks stops.
+
+Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the
+ConfigMap ` + pauses.ConfigMap + `.
+` + pauseRights + `
+Without permission to get pods/proxy, or with an old sidecar, the command gets no confirmation. It
+then waits for the label standby and the grace period, and warns.
+
+If other clusters or namespaces share the lock, pause it in each of them. With permission to get
+pods/proxy, the command watches for a holder there.
+
+Exit codes:
+  0  no app works, unless the command warns or --timeout is 0s
+  1  a Pod has not confirmed, a holder runs elsewhere, or another error; paused Pods stay paused
+  2  wrong settings`
 
 func (t *tool) pauseCommand() *cobra.Command {
+	timeout := timeoutFlag{waitsFor: "all Pods to confirm after the app has finished"}
 	return t.changeCommand(&cobra.Command{
 		Use: "pause [flags] NAME", Short: "stop the app: no Pod of a lock or workload is active until resume",
-		Long: "Stops the app: the active Pod ends its term, and no standby takes over. With the mode ask, only the\n" +
-			"task that asks stops.\n\n" +
-			"Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the\n" +
-			"ConfigMap " + pauses.ConfigMap + ". Then no Pod is active until you run podlease resume.\n" + pauseRights +
-			"\n\n" + pauseShared,
+		Long:    pauseAbout,
 		Example: t.examples([2]string{"pause web", "the workload web in the current namespace"}),
-	}, t.pause)
+	}, func(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
+		return t.pause(ctx, k, scope, name, timeout.value)
+	}, &timeout)
 }
 
 func (t *tool) resumeCommand() *cobra.Command {
@@ -45,7 +59,9 @@ func (t *tool) resumeCommand() *cobra.Command {
 }
 
 // pause pauses the present Pods even if it cannot record the pause, because that may be urgent.
-func (t *tool) pause(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
+func (t *tool) pause(
+	ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string, timeout time.Duration,
+) error {
 	candidates, err := findLock(ctx, k, scope, "pause", name)
 	if err != nil {
 		return err
@@ -65,7 +81,20 @@ func (t *tool) pause(ctx context.Context, k *cluster.Cluster, scope cluster.Scop
 	if notRecorded != nil {
 		fmt.Fprintf(t.Stderr, "warning: the pause ends when Kubernetes creates a new Pod: %v\n", notRecorded)
 	}
-	watched, err := t.withLock(handover.Request{}, k, scope, "pause", name).ConfirmPause(ctx, candidates)
+	r := t.requestFor(k, scope, candidates[0])
+	r.Timeout = timeout
+	var assumed []string
+	if timeout > 0 {
+		if assumed, err = r.ConfirmPause(ctx, candidates); err != nil {
+			return err
+		}
+	}
+	if len(assumed) > 0 {
+		fmt.Fprintf(t.Stderr, "warning: the grace period has passed, but only the role label shows that the app has "+
+			"stopped in %s: for a confirmation, you need permission to get pods/proxy, and a current sidecar in a "+
+			"container named podlease\n", strings.Join(assumed, ", "))
+	}
+	watched, err := r.WatchOthers(ctx, candidates)
 	shared := slices.ContainsFunc(candidates, cluster.Candidate.MayShareLock)
 	switch lock := candidates[0].Lock; {
 	case err != nil:
@@ -76,10 +105,20 @@ func (t *tool) pause(ctx context.Context, k *cluster.Cluster, scope cluster.Scop
 	case shared:
 		_, err = fmt.Fprintf(t.Stdout, "these Pods stay paused until you run %s resume %s; no other candidate has "+
 			"taken over so far: if other clusters or namespaces share the lock, pause it there too\n", t.name, lock)
+	case timeout == 0 || len(assumed) > 0:
+		_, err = fmt.Fprintf(t.Stdout, "these Pods stay paused until you run %s resume %s\n", t.name, lock)
 	default:
 		_, err = fmt.Fprintf(t.Stdout, "no Pod of this lock is active until you run %s resume %s\n", t.name, lock)
 	}
 	return err
+}
+
+// requestFor follows the lock of a candidate, even when that Pod or its workload is gone.
+func (t *tool) requestFor(k *cluster.Cluster, scope cluster.Scope, c cluster.Candidate) handover.Request {
+	return handover.Request{
+		Cluster: k, Printf: t.printLine,
+		Find: func(ctx context.Context) ([]cluster.Candidate, error) { return k.FindAgain(ctx, scope, c) },
+	}
 }
 
 func (t *tool) resume(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {

@@ -2,12 +2,9 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/handover"
 	"github.com/podlease/podlease/internal/cmdline/settings"
@@ -15,7 +12,7 @@ import (
 
 const stepDownAbout = `Moves the active role to a standby, and prints which Pod has it then. If no standby can take
 over, the command says why, and the active Pod stays active. The only Pod of a lock steps down all
-the same, and begins a new term.
+the same, and begins a new term. The command does not wait until the new app is ready.
 
 You need permission to list and patch Pods. Without permission to get pods/proxy, the command
 cannot see every reason why a standby does not contend.
@@ -27,6 +24,7 @@ Exit codes:
 
 func (t *tool) stepDownCommand() *cobra.Command {
 	var opt stepDownOptions
+	timeout := timeoutFlag{waitsFor: "the next holder after the old app has finished"}
 	return t.changeCommand(&cobra.Command{
 		Use: "step-down [flags] NAME", Short: "ask the active Pod of a lock or workload to hand over",
 		Long: stepDownAbout,
@@ -36,20 +34,15 @@ func (t *tool) stepDownCommand() *cobra.Command {
 			[2]string{"step-down web --to web-1", "prefer the Pod web-1"},
 		),
 	}, func(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
-		return t.withLock(opt.Request, k, scope, "step-down", name).Run(ctx)
-	}, &opt)
-}
-
-// withLock connects a request to the Pods of the lock with the given name, and to the user.
-func (t *tool) withLock(
-	r handover.Request, k *cluster.Cluster, scope cluster.Scope, command, name string,
-) handover.Request {
-	r.Cluster = k
-	r.Find = func(ctx context.Context) ([]cluster.Candidate, error) { return findLock(ctx, k, scope, command, name) }
-	r.Printf = func(format string, args ...any) {
-		fmt.Fprintln(t.Stdout, plaintext.Escape(fmt.Sprintf(format, args...)))
-	}
-	return r
+		r := opt.Request
+		r.Cluster = k
+		r.Printf = t.printLine
+		r.Timeout = timeout.value
+		r.Find = func(ctx context.Context) ([]cluster.Candidate, error) {
+			return findLock(ctx, k, scope, "step-down", name)
+		}
+		return r.Run(ctx)
+	}, &opt, &timeout)
 }
 
 type stepDownOptions struct{ handover.Request }
@@ -60,15 +53,6 @@ func (o *stepDownOptions) addFlags(f *settings.Flags) {
 		Default: "the standbys' priorities decide", Allowed: "the name of a Pod of the lock",
 	})
 	f.Bool(&o.Force, false, settings.Flag{Name: "force", Usage: "step down even if no standby can take over"})
-	f.Duration(&o.Timeout, 2*time.Minute, settings.Flag{
-		Name: "timeout", Usage: "how long to wait for the next holder after the old app has finished; 0s does not wait",
-		Allowed: "a duration of at least 0s, such as 30s",
-	})
 }
 
-func (o *stepDownOptions) check(f *settings.Flags) error {
-	if o.Timeout < 0 {
-		return f.Reject("timeout", o.Timeout.String(), f.Allowed("timeout"))
-	}
-	return nil
-}
+func (*stepDownOptions) check(*settings.Flags) error { return nil }

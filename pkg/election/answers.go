@@ -25,7 +25,7 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 		Role: Standby, Holder: view.Holder, AsOf: at, Ending: c.stateMachine.Ending(),
 		Quorum: Quorum{Size: c.locker.Size(), Needed: redlock.Quorum(c.locker.Size()), Held: view.Votes},
 		State:  state.State, Reason: state.Reason,
-		Draining: c.stateMachine.Draining(), Retired: c.stateMachine.Retired(),
+		Draining: c.stateMachine.Draining(), Retired: c.stateMachine.Retired(), Halted: c.stateMachine.Halted(),
 	}
 	if remaining > 0 {
 		l.Term, l.Holder = c.lease.Term(), c.opt.Identity

@@ -216,7 +216,7 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout, Grace: cfg.GracePeriod, PreStop: cfg.PreStop,
 		TokenTimeout: 3 * c.opt.RenewInterval, Retry: c.tickInterval(), Forwards: cfg.Forwarder != nil,
 		NativeSidecar: cfg.NativeSidecar, SeesWorkload: cfg.Workload != nil, FetchTokens: cfg.Tokens != nil,
-		Restarts: cfg.Restart != nil, DeletionHook: cfg.DeletionHook,
+		Restarts: cfg.Restart != nil, DeletionHook: cfg.DeletionHook, TTL: c.opt.TTL,
 	})
 	c.SetPriority(cfg.Priority)
 	return c, nil

@@ -94,7 +94,10 @@ type Leadership struct {
 	Draining bool
 	// Retired says that the workload will be stopped soon, and may act until then.
 	Retired bool
-	State   State
+	// Halted says that the workload has stopped, and that the candidate is suspended, has run or shuts
+	// down. Before its first term, a candidate waits a TTL for the workload of an earlier process.
+	Halted bool
+	State  State
 	// Reason says for people why the candidate is not active. It is empty if the candidate is
 	// active.
 	Reason string

@@ -108,6 +108,11 @@ func (c Candidate) Port() string {
 	return "8484"
 }
 
+// SidecarKnown is false if a hand-written manifest gives the sidecar's container another name.
+func (c Candidate) SidecarKnown() bool {
+	return c.Sidecar != nil || c.Labels[annotations.Injected] != ""
+}
+
 // NotRunning says why the sidecar's container does not run, or returns an empty string.
 func (c Candidate) NotRunning() string {
 	if c.Sidecar == nil {

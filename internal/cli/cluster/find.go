@@ -78,6 +78,13 @@ func (c *Cluster) find(
 	return nil, &NotFoundError{Name: name, Place: place(namespace), Near: near(candidates, name)}
 }
 
+// FindAgain returns the present candidates of the lock of one that Find has returned. There may be none.
+func (c *Cluster) FindAgain(ctx context.Context, scope Scope, found Candidate) ([]Candidate, error) {
+	scope.Namespace = found.Namespace
+	candidates, err := c.Candidates(ctx, c.namespaceOf(scope, ""))
+	return slices.DeleteFunc(candidates, func(other Candidate) bool { return other.Lock != found.Lock }), err
+}
+
 // namespaceOf returns an empty string for all namespaces.
 func (c *Cluster) namespaceOf(scope Scope, name string) string {
 	namespace := cmp.Or(scope.Namespace, c.Namespace)

@@ -1,10 +1,10 @@
 // Package handover moves the active role of a lock to a standby, or says why that is not possible.
-// It only sets annotations: the sidecars hold the election as always.
+// It also waits for the effect of a pause or a resume. It only sets annotations: the sidecars hold
+// the election as always.
 package handover
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -14,11 +14,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-const (
-	pollInterval = 500 * time.Millisecond
-	// cleanupTimeout bounds the removal of the preference, which also happens after Ctrl-C.
-	cleanupTimeout = 5 * time.Second
-)
+// cleanupTimeout bounds the removal of the preference, which also happens after Ctrl-C.
+const cleanupTimeout = 5 * time.Second
 
 // Cluster reaches the Pods. *cluster.Cluster implements it.
 type Cluster interface {
@@ -29,7 +26,7 @@ type Cluster interface {
 // Request describes one hand-over.
 type Request struct {
 	Cluster Cluster
-	// Find lists the present Pods of the lock. It returns an error if there is none.
+	// Find lists the present Pods of the lock. For Run, it returns an error if there is none.
 	Find func(ctx context.Context) ([]cluster.Candidate, error)
 	// To is the name of the preferred Pod, or empty.
 	To string
@@ -49,10 +46,10 @@ func (r Request) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all, err := r.poll(ctx, r.ask(ctx, candidates), r.Timeout, func(all pods) bool {
+	all, err := r.poll(ctx, r.ask(ctx, candidates), wait{timeout: r.Timeout, done: func(all pods) bool {
 		wanted := r.successors(all)
 		return r.Force || len(wanted.filter(pod.canTakeOver)) > 0 || len(wanted.filter(pod.restsAfterStepDown)) == 0
-	})
+	}})
 	if err != nil {
 		return err
 	}
@@ -148,9 +145,13 @@ func (r Request) await(ctx context.Context, before pods) error {
 		r.Printf(newTerm, former)
 		return nil
 	}
-	all, err := r.poll(ctx, before, r.Timeout+former[0].gracePeriodIfNoAnswer(), func(all pods) bool {
-		result, _ := all.outcomeAfter(former)
-		return result == moved || result == returned || result == holderUnknown && r.To == ""
+	all, err := r.poll(ctx, before, wait{
+		timeout: r.Timeout + former[0].gracePeriodIfNoAnswer(),
+		done: func(all pods) bool {
+			result, _ := all.outcomeAfter(former)
+			return result == moved || result == returned || result == holderUnknown && r.To == ""
+		},
+		lacksOrder: pod.active,
 	})
 	if err != nil {
 		return fmt.Errorf("wait for the next holder: %w", err)
@@ -164,8 +165,8 @@ func (r Request) await(ctx context.Context, before pods) error {
 	case result == returned && before.hasNoStandby():
 		r.Printf(newTerm, former)
 	case result == returned:
-		return fmt.Errorf("the role has returned to pod %v, because no standby acquired the lease in time (%s): "+
-			"check the standbys' logs and priorities", former, all.filter(pod.standby).reasons())
+		return fmt.Errorf("the role has returned to pod %v (%s): "+
+			"run podlease history, and check the standbys' logs and priorities", former, all.filter(pod.standby).reasons())
 	case result == holderUnknown:
 		r.Printf("pod %v has stepped down, and the next holder may run in another cluster or namespace: "+
 			"to see it, you need to reach the sidecars through pods/proxy", former)
@@ -177,47 +178,4 @@ func (r Request) await(ctx context.Context, before pods) error {
 		r.Printf("pod %s is active", holder)
 	}
 	return nil
-}
-
-// poll reads the Pods again until done is true or the timeout has passed, and returns the last ones.
-// The timeout does not run while an app finishes its work.
-func (r Request) poll(ctx context.Context, all pods, timeout time.Duration, done func(pods) bool) (pods, error) {
-	var failure error // the error of the latest call of Find
-	announced := false
-	for end := time.Now().Add(timeout); !done(all) && time.Now().Before(end); {
-		if finishing := all.filter(pod.isFinishingWork); len(finishing) > 0 {
-			end = time.Now().Add(timeout + pollInterval)
-			if !announced {
-				left := time.Duration(finishing[0].answer.FinishForMs) * time.Millisecond
-				r.Printf("the app of pod %v is finishing its work, for at most %v", finishing, left.Round(time.Second))
-			}
-			announced = true
-		}
-		if err := sleep(ctx, pollInterval); err != nil {
-			return nil, errors.Join(err, failure)
-		}
-		var candidates []cluster.Candidate
-		candidates, failure = r.Find(ctx)
-		if failure == nil {
-			all = r.ask(ctx, candidates)
-		}
-	}
-	return all, failure
-}
-
-func (r Request) ask(ctx context.Context, candidates []cluster.Candidate) pods {
-	all := make(pods, len(candidates))
-	for i, answer := range r.Cluster.Ask(ctx, candidates) {
-		all[i] = pod{candidates[i], answer}
-	}
-	return all
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

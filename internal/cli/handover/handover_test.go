@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -24,12 +25,12 @@ type world struct {
 	a, b, c *pod
 	// elect runs at each list after the step-down, and meanwhile at each list before it.
 	elect, meanwhile func()
-	patches          []string
+	patches, nudged  []string
 }
 
 func newPod(name string, state election.State) *pod {
 	p := &pod{Candidate: cluster.Candidate{Lock: "shop/web", Pod: &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Annotations: map[string]string{}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name), Annotations: map[string]string{}},
 		Status:     corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.0.0.1"},
 	}}}
 	p.Spec.InitContainers = []corev1.Container{{Name: "podlease"}}
@@ -79,6 +80,10 @@ func (w *world) Ask(context.Context, []cluster.Candidate) []cluster.Answer {
 }
 
 func (w *world) Annotate(_ context.Context, c cluster.Candidate, key, value string) error {
+	if key == annotations.Nudge {
+		w.nudged = append(w.nudged, c.Name)
+		return nil
+	}
 	word, _, _ := strings.Cut(value, " ")
 	if key == annotations.StepDown {
 		word, w.meanwhile = "down", w.elect
@@ -151,6 +156,16 @@ var handOvers = map[string]struct {
 	"labels show the new holder": {(*world).withoutAnswers, "a:down", "standbys: 2\npod shop/b is active\n"},
 	"annotations show that the role has returned": {
 		func(w *world) { w.withoutAnswers(); w.wins(w.a) }, "a:down", "error: the role has returned",
+	},
+	"the kubelet loses the first update": {
+		func(w *world) {
+			elect := w.elect
+			w.elect = func() {
+				if slices.Contains(w.nudged, "a") {
+					elect()
+				}
+			}
+		}, "a:down", "pod shop/b is active\n",
 	},
 	"the holder does not react": {
 		func(w *world) { w.elect = func() {} }, "a:down", "error: pod shop/a is still active after 1m0s",

@@ -1,52 +1,164 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
+	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/lease/timing"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/nodelist"
+	"github.com/podlease/podlease/internal/pod/pauses"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/pkg/election"
 )
 
-// takeOverTime is how long it can take until a paused sidecar names a new holder. The kubelet must
-// deliver the pause, and the sidecar probes the nodes once per TTL.
-const takeOverTime = podview.DeliveryTime + timing.DefaultTTL + 3*time.Second
-
-// ConfirmPause finds out whether a lock has a holder although all these Pods are paused. A pause does
-// not reach the candidates in other clusters or namespaces. The error names such a holder.
+// ConfirmPause waits until no app works in the paused Pods, or in new Pods of their lock. The error
+// names each Pod that has not confirmed that within the timeout.
 //
-// If the Pods are set up to share their lock, ConfirmPause waits for such a holder. watched says
-// whether any sidecar has answered. ConfirmPause uses only the fields Cluster, Find and Printf.
-func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (watched bool, err error) {
-	shared := slices.ContainsFunc(paused, cluster.Candidate.MayShareLock)
-	all, err := r.poll(ctx, r.ask(ctx, paused), takeOverTime, func(all pods) bool {
-		holder := all.otherHolder()
-		if holder == "" {
-			return !shared || len(all.filter(pod.answered)) == 0
-		}
-		// A holder from this namespace may be a deleted Pod whose lease has not expired yet.
-		return !slices.ContainsFunc(all, func(p pod) bool { return path.Dir(p.answer.Identity) == path.Dir(holder) })
+// assumed names the Pods whose sidecars the user may not ask, or that are too old to confirm. They
+// have been standbys for their grace period.
+func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (assumed []string, err error) {
+	const unconfirmed = "the pause stays, but it is not confirmed, so an app may still work: %w"
+	w := pauseWait{Request: r, pods: map[types.UID]*progress{}}
+	for _, c := range paused {
+		w.pods[c.UID] = &progress{annotated: true}
+	}
+	// A resume from a moment ago may still reach a sidecar, and a Pod may just be starting.
+	if err := sleep(ctx, podview.DeliveryTime); err != nil {
+		return nil, fmt.Errorf(unconfirmed, err)
+	}
+	present, err := r.Find(ctx)
+	if err != nil {
+		return nil, fmt.Errorf(unconfirmed, err)
+	}
+	all, err := r.poll(ctx, r.ask(ctx, present), wait{
+		timeout: r.Timeout, mayFinish: w.mayFinish,
+		done: func(all pods) bool {
+			for _, p := range all {
+				w.observe(ctx, p)
+			}
+			return !slices.ContainsFunc(all, w.awaits)
+		},
+		lacksOrder: func(p pod) bool { return w.awaits(p) && !p.inState(election.StatePaused) },
 	})
 	if err != nil {
-		return false, fmt.Errorf("the Pods are paused, but the holder of lock %q is unknown: %w", paused[0].Lock, err)
+		return nil, fmt.Errorf(unconfirmed, err)
 	}
-	if holder := all.otherHolder(); holder != "" {
-		return true, fmt.Errorf("the Pods are paused, but %s holds lock %q outside the Pods that this command sees: "+
-			"run podlease pause in its cluster or namespace too", holder, paused[0].Lock)
-	}
-	return len(all.filter(pod.answered)) > 0, nil
-}
-
-// otherHolder returns a holder that a sidecar names, and that is none of the Pods.
-func (ps pods) otherHolder() string {
-	for _, p := range ps {
-		if holder := p.answer.Holder; holder != "" && !ps.includeIdentity(holder) {
-			return holder
+	var missing []string
+	for _, p := range all {
+		if w.awaits(p) {
+			missing = append(missing, "pod "+p.ID()+": "+w.pods[p.UID].waitsFor)
+		}
+		if p.cannotConfirm() {
+			assumed = append(assumed, p.ID())
 		}
 	}
-	return ""
+	if len(missing) > 0 {
+		return nil, fmt.Errorf("the pause stays, but it is not confirmed after %v, so an app may still work (%s): "+
+			"check these Pods and their machines, and run podlease pause again", r.Timeout, strings.Join(missing, "; "))
+	}
+	return assumed, nil
+}
+
+// pauseWait remembers the Pods while ConfirmPause waits.
+type pauseWait struct {
+	Request
+	pods map[types.UID]*progress
+}
+
+// progress is how far the pause of one Pod has got.
+type progress struct {
+	annotated bool
+	waitsFor  string    // for people; empty when the wait for this Pod is over
+	stoppedBy time.Time // the end of the grace period of a standby that cannot confirm; zero for other Pods
+}
+
+func (w pauseWait) awaits(p pod) bool { return w.pods[p.UID].waitsFor != "" }
+
+func (w pauseWait) mayFinish(p pod) bool {
+	// No annotation reaches a deleted Pod, so its app may work until the end of its grace period.
+	ends := p.DeletionTimestamp != nil && time.Now().Before(p.DeletionTimestamp.Time) && !podview.Stranded(p.Pod)
+	return w.awaits(p) && (ends || !w.pods[p.UID].stoppedBy.IsZero())
+}
+
+// observe updates the progress of a Pod, and prints what the command waits for.
+func (w pauseWait) observe(ctx context.Context, p pod) {
+	seen := cmp.Or(w.pods[p.UID], &progress{})
+	w.pods[p.UID] = seen
+	if !seen.annotated { // only once, or this would undo another user's resume
+		seen.annotated = p.hasPauseAnnotation() ||
+			w.Cluster.Annotate(ctx, p.Candidate, pauses.ReasonsOf(p.Annotations).OwnKey(), annotations.True) == nil
+	}
+	why := p.whyAppMayWork()
+	// After a loss, an app may need up to a TTL, even if its grace period is shorter.
+	grace := max(p.gracePeriod(), nodelist.TTL(p.Pod))
+	switch {
+	case why != "" || !p.cannotConfirm():
+		seen.stoppedBy = time.Time{}
+	case seen.stoppedBy.IsZero():
+		seen.stoppedBy = time.Now().Add(grace)
+	}
+	if time.Now().Before(seen.stoppedBy) {
+		why = fmt.Sprintf("it is a standby, but its app has %v to stop", grace)
+	}
+	if why != "" && why != seen.waitsFor && !p.isFinishingWork() { // poll announces a finishing app
+		w.Printf("waiting for pod %s: %s", p.ID(), why)
+	}
+	seen.waitsFor = why
+}
+
+// whyAppMayWork returns what speaks against the pause of a Pod, or an empty string.
+func (p pod) whyAppMayWork() string {
+	switch {
+	case !p.hasPauseAnnotation():
+		return "its annotation " + annotations.Paused + " is not true"
+	case p.answered() && p.answer.Term == "" && p.answer.Holder == p.answer.Identity:
+		return "an earlier Pod or sidecar of this name still has the lease"
+	case p.answer.Pause == sidecarclient.PauseConfirmed, p.neverStarted():
+		return ""
+	case p.answer.Pause == sidecarclient.PausePending:
+		return "its sidecar does not know yet that the app has stopped"
+	case podview.Stranded(p.Pod):
+		return "its machine is silent"
+	case p.cannotConfirm() && p.Label() == annotations.RoleActive:
+		return "its role label is still active"
+	case p.cannotConfirm():
+		return ""
+	case p.DeletionTimestamp != nil:
+		return "it is being deleted, and has not ended"
+	case p.answered():
+		return "the pause has not reached its sidecar, which needs the kubelet and --podinfo-dir"
+	case p.NotRunning() != "":
+		return p.answer.Err.Error()
+	}
+	return "its sidecar does not answer the API server at port " + p.Port()
+}
+
+func (p pod) hasPauseAnnotation() bool {
+	return pauses.ReasonsOf(p.Annotations).Own == annotations.True
+}
+
+// cannotConfirm reports whether the tool can get no confirmation from a Pod, although nothing has failed.
+func (p pod) cannotConfirm() bool {
+	oldSidecar := p.answer.Pause == "" && p.inState(election.StatePaused, election.StateRan, election.StateShuttingDown)
+	return oldSidecar || apierrors.IsForbidden(p.answer.Err) || !p.SidecarKnown()
+}
+
+// neverStarted reports whether the app has never run, and its sidecar will read the annotations first.
+func (p pod) neverStarted() bool {
+	hasRun := func(s corev1.ContainerStatus) bool {
+		return s.State.Waiting == nil || s.RestartCount > 0 || s.LastTerminationState.Terminated != nil
+	}
+	// A sidecar can set the label before its kubelet has reported any start.
+	return p.Status.Phase == corev1.PodPending && p.NotRunning() != "" && p.Label() != annotations.RoleActive &&
+		!slices.ContainsFunc(p.Status.ContainerStatuses, hasRun)
 }

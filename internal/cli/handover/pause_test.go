@@ -2,58 +2,127 @@ package handover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// holderAfter lets all sidecars name another holder after some time.
-func (w *world) holderAfter(d time.Duration, holder string) {
+func confirmedPod(name string) *pod {
+	p := newPod(name, election.StatePaused)
+	p.Annotations[annotations.Paused] = annotations.True
+	p.Spec.TerminationGracePeriodSeconds = new(int64(300))
+	p.answer.Term = ""
+	p.answer.Holder = ""
+	p.answer.Pause = sidecarclient.PauseConfirmed
+	return p
+}
+
+// after makes a change at each list from some time on.
+func (w *world) after(d time.Duration, change func()) {
 	at := time.Now().Add(d)
 	w.meanwhile = func() {
-		if time.Now().After(at) {
-			w.a.answer.Holder, w.b.answer.Holder, w.c.answer.Holder = holder, holder, holder
+		if !time.Now().Before(at) {
+			change()
 		}
 	}
 }
 
-func TestAPauseNamesAHolderThatItDoesNotReach(t *testing.T) {
-	share := func(w *world) { w.a.Sidecar.Args = []string{"--cluster-name=west"} }
+func TestAPauseWaitsForEachPod(t *testing.T) {
+	const atOnce, timeout, grace = 2 * time.Second, 62 * time.Second, 302 * time.Second
+	const confirmed, assumed = "[] <nil>", "[shop/a] <nil>"
+	forbidden := cluster.Answer{Err: apierrors.NewForbidden(corev1.Resource("pods/proxy"), "a", errors.New("no"))}
+	running := corev1.ContainerStatus{Name: "app", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
+	withoutSidecar := func(w *world) {
+		w.a.answer = cluster.Answer{Err: errors.New("the sidecar does not run")}
+		w.a.Status.Phase = corev1.PodPending
+		w.a.Status.InitContainerStatuses = []corev1.ContainerStatus{
+			{Name: "podlease", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{}}},
+		}
+	}
 	for name, tc := range map[string]struct {
 		prepare func(*world)
 		takes   time.Duration
 		says    string
 	}{
-		"a lock of one namespace needs no wait": {func(*world) {}, 0, "true <nil>"},
-		"another cluster takes over": {
-			func(w *world) { share(w); w.holderAfter(11*time.Second, "east/shop/a") },
-			11500 * time.Millisecond, "east/shop/a holds lock",
+		"all Pods confirm": {func(*world) {}, atOnce, confirmed},
+		"the state paused is not enough": {
+			func(w *world) { w.a.answer.Pause = sidecarclient.PausePending }, timeout, "(pod shop/a: its sidecar does not know",
 		},
-		"all clusters are paused": {
-			func(w *world) { share(w); w.holderAfter(time.Second, "") }, takeOverTime, "true <nil>",
+		"a standby without the pause could take over": {
+			func(w *world) { w.b.answer.Pause = ""; become(w.b, election.StateNoQuorum) },
+			timeout, "(pod shop/b: the pause has not reached",
 		},
-		"a program outside Kubernetes is the holder": {
-			func(w *world) { w.b.answer.Holder = "host-7" }, 0, "host-7 holds lock",
+		"a deleted Pod has its grace period": {func(w *world) {
+			w.a.answer.Pause = ""
+			become(w.a, election.StateActive)
+			w.a.DeletionTimestamp = &metav1.Time{Time: time.Now().Add(grace)}
+			w.after(4*time.Minute, func() { w.a = confirmedPod("d") })
+		}, 4 * time.Minute, confirmed},
+		"a new Pod gets the pause": {func(w *world) {
+			w.meanwhile = func() {
+				if w.c = confirmedPod("d"); fmt.Sprint(w.patches) != "[d:true]" {
+					clear(w.c.Annotations)
+				}
+			}
+		}, atOnce + pollInterval, confirmed},
+		"another user resumes": {func(w *world) { clear(w.a.Annotations) }, timeout, "(pod shop/a: its annotation"},
+		"a Pod of the same name was deleted by force": {
+			func(w *world) { w.a.answer.Holder = "shop/a" }, timeout, "(pod shop/a: an earlier Pod",
 		},
-		"the lease of a deleted Pod expires": {
-			func(w *world) { w.b.answer.Holder = "shop/deleted"; w.holderAfter(5*time.Second, "") },
-			5500 * time.Millisecond, "true <nil>",
+		"a Pod has never started": {withoutSidecar, atOnce, confirmed},
+		"a sidecar has crashed beside its app": {
+			func(w *world) { withoutSidecar(w); w.a.Status.ContainerStatuses = []corev1.ContainerStatus{running} },
+			timeout, "(pod shop/a: the sidecar does not run)",
 		},
-		"no sidecar answers": {func(w *world) { share(w); w.withoutAnswers() }, 0, "false <nil>"},
+		"a sidecar is cut off": {
+			func(w *world) { w.a.answer = cluster.Answer{Err: errors.New("no reply")} },
+			timeout, "(pod shop/a: its sidecar does not answer",
+		},
+		"the API server fails while an app finishes": {func(w *world) {
+			w.a.answer.Pause = sidecarclient.PausePending
+			w.a.answer.FinishForMs = 1000
+			failsAt := time.Now().Add(atOnce)
+			w.Find = func(context.Context) ([]cluster.Candidate, error) {
+				if time.Now().After(failsAt) {
+					return nil, errors.New("refused")
+				}
+				return w.candidates(), nil
+			}
+		}, timeout, "may still work: refused"},
+		"an old sidecar gets the grace period": {func(w *world) { w.a.answer.Pause = "" }, grace, assumed},
+		"without pods/proxy, the grace period begins with the label": {func(w *world) {
+			w.a.answer = forbidden
+			become(w.a, election.StateActive)
+			w.after(atOnce+time.Second, func() { become(w.a, election.StatePaused) })
+		}, grace + time.Second, assumed},
+		"without pods/proxy, the label stays active": {
+			func(w *world) { w.a.answer = forbidden; become(w.a, election.StateActive) }, timeout, "(pod shop/a: its role label",
+		},
+		"without pods/proxy, a machine is silent": {func(w *world) {
+			w.a.answer = forbidden
+			w.a.Status.ContainerStatuses = []corev1.ContainerStatus{running}
+			w.a.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
+		}, timeout, "(pod shop/a: its machine is silent)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &world{
-					a: newPod("a", election.StatePaused), b: newPod("b", election.StatePaused),
-					c: newPod("c", election.StatePaused), meanwhile: func() {},
+				w := &world{a: confirmedPod("a"), b: confirmedPod("b"), c: confirmedPod("c"), meanwhile: func() {}}
+				w.Request = Request{
+					Cluster: w, Timeout: time.Minute, Printf: t.Logf,
+					Find: func(context.Context) ([]cluster.Candidate, error) { w.meanwhile(); return w.candidates(), nil },
 				}
-				w.Cluster = w
-				w.Find = func(context.Context) ([]cluster.Candidate, error) { w.meanwhile(); return w.candidates(), nil }
 				tc.prepare(w)
 				began := time.Now()
 				got := fmt.Sprintln(w.ConfirmPause(t.Context(), w.candidates()))

@@ -40,10 +40,15 @@ func (p pod) isFinishingWork() bool { return p.answer.FinishForMs > 0 }
 // gracePeriodIfNoAnswer returns the Pod's grace period if its sidecar has not answered, and otherwise 0.
 // Without an answer, the tool cannot see that the app still finishes its work, so it waits longer.
 func (p pod) gracePeriodIfNoAnswer() time.Duration {
-	if grace := p.Spec.TerminationGracePeriodSeconds; grace != nil && !p.answered() {
-		return time.Duration(min(*grace, 1<<30)) * time.Second
+	if p.answered() {
+		return 0
 	}
-	return 0
+	return p.gracePeriod()
+}
+
+func (p pod) gracePeriod() time.Duration {
+	seconds := cmp.Or(p.DeletionGracePeriodSeconds, p.Spec.TerminationGracePeriodSeconds, new(int64))
+	return time.Duration(min(*seconds, 1<<30)) * time.Second
 }
 
 func (p pod) canTakeOver() bool { return p.standby() && p.obstacle() == "" }
@@ -51,14 +56,12 @@ func (p pod) canTakeOver() bool { return p.standby() && p.obstacle() == "" }
 // obstacle says why a standby cannot take over, or returns an empty string. The sidecar's answer is
 // newer than the Pod's status, and has more details.
 func (p pod) obstacle() string {
-	// A hand-written manifest may give the sidecar's container another name.
-	sidecarKnown := p.Sidecar != nil || p.Labels[annotations.Injected] != ""
 	switch {
 	case p.answer.Draining, p.answer.State != "" && !p.inState(election.StateHeldByOther, election.StateContending):
 		return cmp.Or(p.answer.Reason, p.answer.State)
 	case p.answer.LacksQuorum():
 		return "too few Redis nodes answer its sidecar"
-	case sidecarKnown && p.NotRunning() != "":
+	case p.SidecarKnown() && p.NotRunning() != "":
 		return "the sidecar does not run: " + p.NotRunning()
 	}
 	return podview.Obstacle(p.Pod)

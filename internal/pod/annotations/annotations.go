@@ -59,6 +59,7 @@ const (
 	SavedPaused   = Prefix + "saved-paused"
 	LockPaused    = Prefix + "lock-paused"
 	Turn          = Prefix + "turn"
+	Nudge         = Prefix + "nudge"
 	AskedIn       = Prefix + "asked-in"
 	Trial         = Prefix + "trial"
 	WaitedFor     = Prefix + "waited-for"

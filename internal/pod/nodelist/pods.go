@@ -29,10 +29,15 @@ func LockOf(pod *corev1.Pod) Lock {
 // MayHold reports whether a Pod may hold a lease now or later. It is false for a finished Pod, and
 // for a deleted one after its grace period and a TTL.
 func MayHold(pod *corev1.Pod, now time.Time) bool {
-	ttl, err := time.ParseDuration(podview.Flag(pod, "ttl"))
-	if err != nil {
-		ttl = timing.DefaultTTL
-	}
+	ttl := TTL(pod)
 	// The deletion timestamp is the end of the grace period.
 	return !podview.Finished(pod) && (pod.DeletionTimestamp == nil || now.Before(pod.DeletionTimestamp.Add(ttl)))
+}
+
+// TTL returns for how long the nodes keep a lease of the Pod.
+func TTL(pod *corev1.Pod) time.Duration {
+	if ttl, err := time.ParseDuration(podview.Flag(pod, "ttl")); err == nil {
+		return ttl
+	}
+	return timing.DefaultTTL
 }

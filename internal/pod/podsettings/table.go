@@ -270,6 +270,10 @@ var table = []Key{
 		Meaning: "From `podlease step-down --to`: the standby contends `first` or `last`, despite its priority, " +
 			"for the grace period plus two minutes.",
 	},
+	{
+		Name: annotations.Nudge, Author: Podlease,
+		Meaning: "The tool changes it while it waits for an order to arrive, so that the kubelet reads the Pod again.",
+	},
 	{Name: annotations.WaitedFor, Author: Podlease, Meaning: "The Pod that this one last saw as the holder."},
 	{
 		Name: annotations.Relieve, Author: Podlease,

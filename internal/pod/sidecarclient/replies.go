@@ -82,9 +82,20 @@ type Document struct {
 	Reason string `json:"reason"`
 	// Cause says why this candidate's last term has ended. It is empty while a term lasts.
 	Cause cause.Cause `json:"cause,omitempty"`
+	// Pause is set in the states paused, ran and shutting-down, except by an older sidecar.
+	Pause Pause `json:"pause,omitempty"`
 	// AsOf is when the candidate computed the reply.
 	AsOf Time `json:"asOf"`
 }
+
+// Pause says whether users can rely on a pause.
+type Pause string
+
+// The values of Pause.
+const (
+	PausePending   Pause = "pending"
+	PauseConfirmed Pause = "confirmed" // see election.Leadership.Halted
+)
 
 // Deletion is the text of an election.Deletion.
 type Deletion string

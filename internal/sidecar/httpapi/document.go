@@ -54,6 +54,12 @@ func NewDocument(l election.Leadership) sidecarclient.Document {
 		d.FencingToken = l.FencingToken
 		d.ValidForMs = max(l.ValidFor.Milliseconds(), 0)
 	}
+	switch {
+	case l.Halted:
+		d.Pause = sidecarclient.PauseConfirmed
+	case l.State == election.StatePaused, l.State == election.StateRan, l.State == election.StateShuttingDown:
+		d.Pause = sidecarclient.PausePending
+	}
 	return d
 }
 

@@ -156,9 +156,9 @@ var _ = Describe("podlease step-down, pause and resume", func() {
 		Expect(r.code).To(Equal(2))
 		Expect(r.stderr).To(HaveSuffix("\"web\" matches several locks: want one of changes-too/web, changes/web\n"))
 
-		r = podlease(ctx, "pause", "changes/web")
+		r = podlease(ctx, "pause", "--timeout=0s", "changes/web")
 		Expect(r.stdout).To(Equal("pod changes/web-b paused\npod changes/web-a paused\n"+
-			"no Pod of this lock is active until you run podlease resume changes/web\n"), r.stderr)
+			"these Pods stay paused until you run podlease resume changes/web\n"), r.stderr)
 		Expect(annotation(ctx, ns, "web-b", "podlease.io/paused")).To(Equal("true"))
 		Expect(podlease(ctx, "resume", "changes/web").code).To(BeZero())
 		for _, name := range []string{"web-a", "web-b"} {

@@ -1,5 +1,5 @@
 // Package tool_test runs the commands of podlease that need only a kubeconfig, on a real API
-// server. The Pods have fake sidecars.
+// server. A pod has a fake sidecar, and a worker a real one.
 package tool_test
 
 import (
@@ -32,11 +32,12 @@ import (
 const timeout = time.Minute
 
 var (
-	server     *controlplane.Server
-	adminToken string
-	admin      *kubernetes.Clientset
-	tool       sidecartest.Program
-	address    string // of the front
+	server      *controlplane.Server
+	adminToken  string
+	admin       *kubernetes.Clientset
+	tool        sidecartest.Program
+	realSidecar sidecartest.Program
+	address     string // of the front
 )
 
 func TestTool(t *testing.T) {
@@ -46,6 +47,7 @@ func TestTool(t *testing.T) {
 
 var _ = BeforeSuite(func(ctx SpecContext) {
 	tool = sidecartest.BuildTool(GinkgoTB())
+	realSidecar = sidecartest.Build(GinkgoTB())
 	var err error
 	server, err = controlplane.Start(ctx)
 	Expect(err).NotTo(HaveOccurred())
@@ -103,12 +105,15 @@ func podlease(ctx context.Context, args ...string) result {
 // podleaseAs runs the tool with nothing but a kubeconfig that has the token and the namespace.
 func podleaseAs(ctx context.Context, token, namespace string, args ...string) result {
 	GinkgoHelper()
-	file := sidecartest.File(GinkgoTB(), fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"c",
+	code, stdout, stderr, err := tool.Run(ctx, []string{"KUBECONFIG=" + kubeconfig(token, namespace)}, args...)
+	Expect(err).NotTo(HaveOccurred())
+	return result{code, stdout, stderr}
+}
+
+func kubeconfig(token, namespace string) string {
+	return sidecartest.File(GinkgoTB(), fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"c",
 "contexts":[{"name":"c","context":{"cluster":"c","user":"u","namespace":%q}}],
 "clusters":[{"name":"c","cluster":{"server":%q,"insecure-skip-tls-verify":true}}],
 "users":[{"name":"u","user":{"token":%q}}]}`,
 		namespace, address, token))
-	code, stdout, stderr, err := tool.Run(ctx, []string{"KUBECONFIG=" + file}, args...)
-	Expect(err).NotTo(HaveOccurred())
-	return result{code, stdout, stderr}
 }
