@@ -5,8 +5,7 @@
 -- ARGV: operation, token, TTL in ms, whether an absent key may be set, the time
 -- after which it may not be set, proposed fencing token, channel, notice,
 -- Request.FenceLife in ms. A counter lives a second longer than that, because the
--- server may date the expiry from the start of the script. A release without a
--- notice may end after the token, and its reply after the counter.
+-- server may date the expiry from the start of the script.
 --
 -- The reply is {outcome, time, counter, owner, PTTL, identity}. After a release,
 -- the owner field has the reason if the server forbade the notice, and the PTTL
@@ -29,7 +28,6 @@ if op == 'release' or op == 'announce' then -- see Request.Announce
   if owner ~= token and (owner or op == 'release') then return {7, now, 0, '', 0, identity} end
   local deleted = redis.pcall('DEL', lock)
   if type(deleted) == 'table' then return {0, lock, deleted.err} end
-  if not ARGV[8] then return {6, now, 0} end
   if ARGV[8] == '' then return {6, now, 0, '', 0, identity} end
   -- Keys.NoticeChannel explains the channels. No standby listens on channel 8, so it
   -- counts the clients that listen on every channel. The release counts even if the

@@ -79,9 +79,6 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 	if req.Fresh && !withIdentity && s.canClaim(req) {
 		return s.encodeClaim(b, req)
 	}
-	if !withIdentity && releasesSilently(req) {
-		return s.encodeRelease(b, req)
-	}
 	keys := append(make([]string, 0, 3), req.Keys.Lock)
 	if req.Keys.Fence != "" {
 		keys = append(keys, req.Keys.Fence)
@@ -162,16 +159,6 @@ func (s *session) encodeClaim(b []byte, req *redlock.Request) []byte {
 	b = appendInt(b, cmp.Or(req.NotAfter, endOfTime))
 	b = appendInt(b, int64(req.Fence)) //nolint:gosec // at most MaxFence
 	return appendInt(b, milliseconds(req.FenceLife))
-}
-
-func releasesSilently(req *redlock.Request) bool {
-	return req.Op == redlock.OpRelease && req.Notice == "" && !req.Announce
-}
-
-// encodeRelease leaves out the arguments that a release without a notice does not read. The server
-// copies each one into Lua.
-func (s *session) encodeRelease(b []byte, req *redlock.Request) []byte {
-	return appendCommand(b, "evalsha", s.scriptHash, "1", req.Keys.Lock, string(req.Op), req.Token)
 }
 
 // needsIdentity reports whether the script has to read the server's run_id and uptime.
