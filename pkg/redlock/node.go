@@ -87,6 +87,9 @@ type Request struct {
 	TTL   time.Duration // the expiry of the key
 	// Deadline is when the caller stops waiting.
 	Deadline time.Time
+	// HeldFor is how much longer the caller holds its lease if this renewal fails; 0 without a lease. A
+	// Node may use it to decide when it replaces a silent connection.
+	HeldFor time.Duration
 
 	// MatureServerID is the run_id of a server that the caller has watched for a quarantine. That
 	// server may set an absent key. It is empty if there is no such server.

@@ -81,14 +81,17 @@ func (m *lockStateMachine) ask(now time.Duration, i int) {
 		return
 	}
 	limit := m.servers.opt.NodeTimeout
-	if m.ballot.wasHolding { // rule 8
-		limit = max(min(limit, m.ballot.deadline()-m.ballot.stopBudget-now), time.Millisecond)
+	var heldFor time.Duration
+	if m.ballot.wasHolding { // a reply after the end of the lease is useless (rule 8)
+		heldFor = max(m.ballot.deadline()-m.ballot.stopBudget-now, 0)
+		limit = max(min(limit, heldFor), time.Millisecond)
 	}
 	t.pending, t.fence = true, m.ballot.proposal
 	m.send(now, i, limit, Request{
 		Op: OpTake, Token: m.token, TTL: m.servers.opt.TTL, Fence: m.ballot.proposal,
 		Fresh:    !t.mayHold(),
 		HaveVote: now < m.ballot.votes[i].until, // rule 5
+		HeldFor:  heldFor,
 		Record:   m.record, KeepFor: m.servers.opt.KeepFor,
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -33,6 +34,8 @@ type Link struct {
 	ctx      context.Context // ends with the link
 	running  sync.WaitGroup
 
+	handshakes atomic.Int32
+
 	mu            sync.Mutex
 	open          [2]chan struct{} // by Way; closed while data may pass
 	delay, jitter time.Duration
@@ -43,7 +46,13 @@ type Link struct {
 // Start opens a link to target on a free loopback port. The test closes it.
 func Start(tb TB, target string) *Link {
 	tb.Helper()
-	listener, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
+	return StartAt(tb, "127.0.0.1:0", target)
+}
+
+// StartAt is Start at a given address.
+func StartAt(tb TB, addr, target string) *Link {
+	tb.Helper()
+	listener, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
 	if err != nil {
 		tb.Fatalf("open a link to %s: %v", target, err)
 	}
@@ -64,6 +73,12 @@ func Start(tb TB, target string) *Link {
 
 // Addr returns the address that the client connects to.
 func (l *Link) Addr() string { return l.listener.Addr().String() }
+
+// Handshakes returns how many connections have begun a TLS handshake.
+func (l *Link) Handshakes() int { return int(l.handshakes.Load()) }
+
+// tlsHandshake is the first byte of a connection with TLS.
+const tlsHandshake = 0x16
 
 // Cut holds back all data, like a network that drops packets. Connections stay open, but nothing
 // arrives.
@@ -180,9 +195,12 @@ func (l *Link) remove(p *pair) {
 // forward copies data in one direction until one side closes.
 func (l *Link) forward(way Way, to, from net.Conn) {
 	buf := make([]byte, 16<<10)
-	for {
+	for first := true; ; first = false {
 		n, err := from.Read(buf)
 		if way == Requests && n > 0 {
+			if first && buf[0] == tlsHandshake {
+				l.handshakes.Add(1)
+			}
 			l.callHook()
 		}
 		if !l.waitOpen(way) || !l.waitDelay() {

@@ -47,6 +47,10 @@ func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
 		return nil, err
 	}
 	c := &client{conn: lend(l.stream), padded: padded}
+	readTimeout := n.cfg.DialTimeout
+	if n.patient {
+		readTimeout += slowLimit // preparePatiently ends the login first
+	}
 	var dialed atomic.Bool
 	c.Client = redis.NewClient(&redis.Options{
 		Network: n.addr.Network, Addr: n.addr.Endpoint, Username: user, Password: password,
@@ -66,7 +70,7 @@ func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
 		MaxRetries:               -1,
 		DialerRetries:            1,
 		ContextTimeoutEnabled:    true,
-		ReadTimeout:              n.cfg.DialTimeout,
+		ReadTimeout:              readTimeout,
 		WriteTimeout:             n.cfg.DialTimeout,
 		PoolSize:                 1,
 		PipelinePoolSize:         -1,

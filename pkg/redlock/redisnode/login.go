@@ -16,6 +16,8 @@ func (n *Node) credentials(ctx context.Context) (user, password string, padded b
 	if n.cfg.Credentials == nil {
 		return n.cfg.Username, "", false, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout) // only a slow server gets more time
+	defer cancel()
 	user, password, err = n.cfg.Credentials(ctx)
 	if err != nil {
 		return "", "", false, &credentialsError{err}
@@ -29,11 +31,11 @@ func (n *Node) credentials(ctx context.Context) (user, password string, padded b
 }
 
 // connect makes a session. If the server refuses one form of the credentials, it tries the other.
-func (n *Node) connect() (*session, error) {
-	s, err := n.newSession()
+func (n *Node) connect(ctx context.Context, onLate func()) (*session, error) {
+	s, err := n.newSession(ctx, onLate)
 	if refused, ok := errors.AsType[*loginError](err); ok && refused.padded {
 		n.cleanCredentials.Store(!n.cleanCredentials.Load())
-		return n.newSession()
+		return n.newSession(ctx, onLate)
 	}
 	return s, err
 }

@@ -32,7 +32,12 @@ type message struct {
 	size     int
 	sent     time.Time
 	giveUpAt time.Time // when a reply becomes useless
+	late     bool      // the message was under way when a stall began
 }
+
+// hasFailed reports whether a stall has already given the caller an error. The node's own commands
+// still want their late replies.
+func (m *message) hasFailed() bool { return m.late && m.onReply == nil }
 
 // expired reports whether the caller no longer waits for the message.
 func (m *message) expired(now time.Time) bool {
@@ -66,7 +71,8 @@ func (n *Node) writeBatch(s *session) {
 // mayWrite reports whether a message can be written at once. This method and the following
 // ones need the node's mutex.
 func (s *session) mayWrite() bool {
-	return s.broken == nil && len(s.resends) == 0 && s.inFlight < maxInFlight
+	usable := s.broken == nil && s.stall == nil
+	return usable && len(s.resends) == 0 && s.inFlight < maxInFlight
 }
 
 // write sends a message. It returns false if the message was not sent, because the connection
@@ -86,7 +92,7 @@ func (n *Node) write(s *session, m message) bool {
 	case len(s.unanswered)+1 < batchFrom:
 		s.writeBuffer()
 	case unsent == 0:
-		n.writers.Go(func() { n.writeBatch(s) })
+		n.background.Go(func() { n.writeBatch(s) })
 	}
 	m.sent = time.Now() // after the write: a CPU limit may have stopped this process before
 	m.giveUpAt = m.sent.Add(m.replyTime(n.cfg.NodeTimeout))
@@ -143,6 +149,11 @@ func (s *session) popAnswered() message {
 		s.unanswered[0], s.unanswered = message{}, s.unanswered[1:]
 	}
 	s.inFlight -= m.size
+	s.answersLate = m.late
+	s.answered = s.answered || !m.late
+	if len(s.unanswered) == 0 {
+		s.endStall()
+	}
 	return m
 }
 

@@ -51,7 +51,8 @@ type Config struct {
 	// DefaultNodeTimeout.
 	NodeTimeout time.Duration
 	// DialTimeout bounds connecting, TLS and the handshake together. 0 means
-	// DefaultDialTimeout.
+	// DefaultDialTimeout. With 0 and a rediss:// address, a node on Linux also spares a slow server
+	// new handshakes: it waits up to 30 s for one, and keeps its connection after a late reply.
 	DialTimeout time.Duration
 	// Username is used if neither the address nor Credentials gives a user.
 	Username string
@@ -100,6 +101,7 @@ type Node struct {
 	lost        chan lostSession
 	stopped     chan struct{}
 
+	patient          bool        // the node waits for a slow server, as patience.go describes
 	cleanCredentials atomic.Bool // see credentials
 	stream           credentialStream
 	skipsOnConnect   bool // Config.Client has an OnConnect
@@ -114,9 +116,11 @@ type Node struct {
 	mu            sync.Mutex
 	session       *session  // nil while there is no connection
 	queue         []message // messages that could not be written at once
+	attempt       *attempt  // nil unless the worker is connecting
+	heldUntil     time.Time // if patient: when the callers' leases end without another renewal
 	closed        bool
 	subscriptions sync.WaitGroup
-	writers       sync.WaitGroup // see writeBatch
+	background    sync.WaitGroup // the calls of writeBatch and watchStall
 
 	listening    sync.Mutex // never locked together with mu
 	listener     *listener  // nil without recent subscriptions
@@ -150,6 +154,8 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	dialsItself := cfg.Client == nil && cfg.Dial == nil && cfg.DialTimeout == 0
+	n.patient = n.addr.TLS && dialsItself && seesAcknowledgements
 	if err := n.cfg.complete(n.addr); err != nil {
 		return nil, err
 	}
@@ -244,11 +250,18 @@ func (n *Node) Reconnect() {
 	if n.session != nil {
 		n.session.fail(errReconnect)
 	}
+	if n.patient && n.attempt != nil { // it could wait for the old server for a long time
+		n.attempt.cancel(errReconnect)
+	}
 	n.mu.Unlock()
 	n.listening.Lock()
 	defer n.listening.Unlock()
-	if l := n.listener; l != nil && l.conn != nil {
+	switch l := n.listener; {
+	case l == nil:
+	case l.conn != nil:
 		l.conn.close()
+	case n.patient && l.cancelDial != nil:
+		l.cancelDial()
 	}
 }
 
@@ -262,6 +275,9 @@ func (n *Node) submit(c call, now time.Time) error {
 	defer n.mu.Unlock()
 	if n.closed {
 		return n.nodeError(redlock.KindOther, "", notExecutedError{ErrClosed})
+	}
+	if n.patient && c.req.HeldFor > 0 {
+		n.noteRenewal(&c.req, now)
 	}
 	if n.session != nil && len(n.queue) == 0 && n.session.mayWrite() {
 		if err := n.checkSendable(&m, now); err != nil {
@@ -308,6 +324,9 @@ func (n *Node) flush() (rejected []unsent) {
 	if s == nil {
 		return nil
 	}
+	if s.stall != nil && s.broken == nil { // after a break, requests wait for the next connection
+		return n.refuseDuringStall()
+	}
 	if again := s.takeResends(); again != nil {
 		n.queue = append(again, n.queue...)
 	}
@@ -345,7 +364,7 @@ func (n *Node) Close() error {
 	n.closed = true
 	n.mu.Unlock()
 	<-n.stopped
-	n.writers.Wait()
+	n.background.Wait()
 	n.subscriptions.Wait()
 	n.stream.close(n.cfg.DialTimeout)
 	return nil

@@ -27,11 +27,15 @@ func (n *Node) readReplies(s *session) {
 		err = ErrClosed
 	}
 	unanswered := slices.Concat(s.resends, s.unanswered)
-	s.resends, s.unanswered = nil, nil
+	s.resends = nil
+	s.unanswered = nil
+	s.endStall()
 	n.mu.Unlock()
 	s.close()
 	for i := range unanswered {
-		_ = n.deliver(s, &unanswered[i], nil, err)
+		if m := &unanswered[i]; !m.hasFailed() {
+			_ = n.deliver(s, m, nil, err)
+		}
 	}
 	n.lost <- lostSession{s, err}
 }
@@ -46,7 +50,7 @@ type replyReader struct {
 func (p replyReader) Read(b []byte) (int, error) {
 	for {
 		n, err := p.s.stream.Read(b)
-		if n > 0 || err == nil || !timedOut(err) || !p.n.extendReadDeadline(p.s) {
+		if n > 0 || err == nil || !timedOut(err) || !p.n.onReadDeadline(p.s) {
 			return n, err
 		}
 	}
@@ -69,20 +73,28 @@ func (n *Node) handleReplies(s *session, r *bufio.Reader) error {
 	}
 }
 
-// extendReadDeadline reports whether a message still has time for its reply.
-func (n *Node) extendReadDeadline(s *session) bool {
+// onReadDeadline moves the read deadline while a message still has time for its reply. Otherwise it
+// begins a stall, or closes the connection. It reports whether the connection stays.
+func (n *Node) onReadDeadline(s *session) bool {
+	var failed []message
 	n.mu.Lock()
-	defer n.mu.Unlock()
 	s.setReadDeadline(s.replyDeadline(n.cfg.NodeTimeout))
 	switch now := time.Now(); {
 	case s.readDeadline.IsZero(), now.Before(s.readDeadline):
 	case errors.Is(s.checkAlive(), errUnsolicited): // the reply is there: this process is late, not the server
 		s.setReadDeadline(now.Add(time.Millisecond))
+	case n.mayStall(s, now):
+		failed = n.beginStall(s, now)
+		signal(n.wake) // the worker refuses the queued requests
 	default:
 		s.fail(context.DeadlineExceeded)
-		return false
 	}
-	return true
+	stays := s.broken == nil
+	n.mu.Unlock()
+	for i := range failed {
+		_ = n.deliver(s, &failed[i], nil, context.DeadlineExceeded)
+	}
+	return stays
 }
 
 // handleReply passes a reply to the sender of the message, and writes queued messages. It
@@ -95,7 +107,12 @@ func (n *Node) handleReply(s *session, v any, replyErr error) error {
 		return errUnsolicited
 	}
 	m := s.popAnswered()
-	s.answered = true
+	if m.hasFailed() {
+		// Discard even NOSCRIPT: a repetition would start the request after its deadline.
+		n.mu.Unlock()
+		signal(n.wake) // the node's own commands may wait for the end of the stall
+		return nil
+	}
 	kept, overtaken := s.handleNoScript(m, replyErr)
 	n.mu.Unlock()
 

@@ -3,86 +3,9 @@ package redisnode
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
-	"errors"
-	"net"
 	"syscall"
 	"time"
 )
-
-// plainTimeout bounds the check whether a server that does not answer TLS answers plain text.
-const plainTimeout = 500 * time.Millisecond
-
-// dial connects within ctx, including TLS.
-func (n *Node) dial(ctx context.Context) (*connection, error) {
-	conn, unresolved, err := n.dialServer(ctx)
-	if err != nil {
-		return nil, err
-	}
-	raw := conn
-	if secured, ok := conn.(*tls.Conn); ok { // from the dialer of Config.Client
-		raw = secured.NetConn()
-	}
-	if tcp, ok := raw.(*net.TCPConn); ok {
-		_ = tcp.SetNoDelay(true)
-	}
-	stream, err := n.secure(ctx, conn)
-	if err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	return &connection{raw: raw, stream: stream, unresolved: unresolved}, nil
-}
-
-func (n *Node) secure(ctx context.Context, raw net.Conn) (net.Conn, error) {
-	if !n.addr.TLS || n.cfg.Client != nil { // a client's dialer does the handshake
-		return raw, nil
-	}
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	if n.cfg.TLS != nil {
-		given, err := n.cfg.TLS()
-		if err != nil {
-			return nil, &tlsFilesError{err}
-		}
-		if given != nil {
-			cfg = given.Clone()
-		}
-	}
-	if cfg.ServerName == "" {
-		cfg.ServerName = n.addr.host()
-	}
-	conn := tls.Client(raw, cfg)
-	err := conn.HandshakeContext(ctx)
-	switch {
-	case err == nil:
-		return conn, nil
-	case timedOut(err) && n.acceptsPlainText():
-		return nil, errPlainText
-	}
-	return nil, err
-}
-
-var errPlainText = errors.New("the server answers plain text, not TLS")
-
-// acceptsPlainText checks whether the server answers a PING in plain text. Redis treats the start
-// of a TLS handshake as an unfinished line and waits for its end, so without this check such a
-// server looks like one that hangs.
-func (n *Node) acceptsPlainText() bool {
-	ctx, cancel := context.WithTimeout(n.ctx, min(n.cfg.DialTimeout, plainTimeout))
-	defer cancel()
-	conn, err := n.cfg.Dial(ctx, n.addr.Network, n.addr.Endpoint)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	var first [1]byte
-	if _, err := conn.Write([]byte("PING\r\n")); err != nil {
-		return false
-	}
-	_, err = conn.Read(first[:])
-	return err == nil && (first[0] == '+' || first[0] == '-')
-}
 
 // session is the connection for commands, after its handshake.
 type session struct {
@@ -108,25 +31,25 @@ type session struct {
 	readDeadline time.Time // zero if none is set
 	resends      []message // to be sent again, because the server lacked the script
 	sendSource   bool      // the next request carries the source of the script
-	answered     bool      // the server has answered a request
+	answered     bool      // the server has answered a request in time
+	answersLate  bool      // the server's last answer was late, be it a reply or the handshake
+	stall        *stall    // nil unless the node waits for late replies
 	broken       error     // why the connection is useless
 	buffer       []byte
 }
 
-// newSession makes a session within DialTimeout. It returns an error as soon as the node is closed.
-func (n *Node) newSession() (*session, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.DialTimeout)
-	defer cancel()
-	l, err := n.dial(ctx)
+// newSession makes a session. It returns an error as soon as ctx ends. dial describes onLate.
+func (n *Node) newSession(ctx context.Context, onLate func()) (*session, error) {
+	s := &session{connectionID: "connection-" + rand.Text(), readerDone: make(chan struct{})}
+	login := func(ctx context.Context, c *connection) error {
+		s.connection = c
+		return n.handshake(ctx, s)
+	}
+	l, err := n.dial(ctx, login, onLate)
 	if err != nil {
 		return nil, err
 	}
-	s := &session{connection: l, connectionID: "connection-" + rand.Text(), readerDone: make(chan struct{})}
-	s.stopAutoClose = context.AfterFunc(n.ctx, func() { _ = l.raw.Close() })
-	if err := n.handshake(ctx, s); err != nil {
-		s.close()
-		return nil, err
-	}
+	s.stopAutoClose = context.AfterFunc(n.ctx, l.close)
 	if l.unresolved != nil && s.serverID != n.known.Load().serverID {
 		s.close()
 		return nil, l.unresolved

@@ -84,6 +84,7 @@ type listener struct {
 	// The mutex Node.listening guards these.
 	subscribers map[string][]*subscriber // by channel
 	conn        *pubSub                  // nil without a connection
+	cancelDial  context.CancelFunc       // ends the last attempt to connect; nil before the first
 	idle        *time.Timer              // calls stopIfIdle
 }
 
@@ -149,6 +150,28 @@ type pubSub struct {
 	channels *redis.PubSub
 }
 
+// login logs in on a new connection, and subscribes to its first channel. It waits for the server, so
+// the caller must not hold Node.listening.
+func (p *pubSub) login(ctx context.Context, n *Node, conn *connection, channel string) error {
+	c, err := n.newClient(ctx, conn)
+	if err != nil {
+		return err
+	}
+	*p = pubSub{conn, c, c.Subscribe(ctx)}
+	if err := p.channels.Subscribe(ctx, channel); err != nil {
+		return c.handshakeError(err)
+	}
+	return nil
+}
+
+// closeClient frees what login has made.
+func (p *pubSub) closeClient() {
+	if p.client != nil {
+		_ = p.channels.Close()
+		_ = p.client.Close()
+	}
+}
+
 func (p *pubSub) subscribe(channel string) {
 	p.closeAfter(p.channels.Subscribe(context.Background(), channel))
 }
@@ -189,8 +212,9 @@ func (p *pubSub) receive(wait, timeout time.Duration) (msg any, err error) {
 // depend on that one, and a server that has just started may refuse many clients at once.
 func (l *listener) run(ctx context.Context) {
 	defer l.stop()
+	var pacer dialPacer
 	for tries := 1; ctx.Err() == nil; tries++ {
-		if !l.n.connected() {
+		if !l.n.takesRequests() {
 			sleep(ctx, backoff(tries))
 			continue
 		}
@@ -206,14 +230,16 @@ func (l *listener) run(ctx context.Context) {
 			wait = forbiddenRetry
 		}
 		sleep(ctx, wait)
+		pacer.record(err)
+		l.n.awaitTurn(ctx, pacer)
 	}
 }
 
-// connected reports whether the node has a connection for commands.
-func (n *Node) connected() bool {
+// takesRequests reports whether the node has a connection for commands, and no stall.
+func (n *Node) takesRequests() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.session != nil
+	return n.session != nil && n.session.stall == nil
 }
 
 // isForbidden reports whether the ACL forbids a command, and logs it once.
@@ -231,29 +257,25 @@ func (n *Node) isForbidden(err error) bool {
 
 // listen makes one connection and serves it until it breaks.
 func (l *listener) listen(ctx context.Context) (answered bool, err error) {
-	dctx, cancel := context.WithTimeout(ctx, l.n.cfg.DialTimeout)
+	dialing, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conn, err := l.n.dial(dctx)
-	if err != nil {
-		return false, err
-	}
-	defer conn.close()
-	defer context.AfterFunc(ctx, func() { _ = conn.raw.Close() })()
+	l.n.listening.Lock()
+	l.cancelDial = cancel
+	l.n.listening.Unlock()
 
-	c, err := l.n.newClient(dctx, conn)
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = c.Close() }()
-	p := &pubSub{conn, c, c.Subscribe(dctx)}
-	defer func() { _ = p.channels.Close() }()
 	first, ok := l.anyChannel()
 	if !ok {
 		return false, ctx.Err() // the last subscriber has stopped the listener
 	}
-	if err := p.channels.Subscribe(dctx, first); err != nil { // logs in, so it must not hold the mutex
-		return false, c.handshakeError(err)
+	p := &pubSub{}
+	defer p.closeClient()
+	login := func(ctx context.Context, conn *connection) error { return p.login(ctx, l.n, conn, first) }
+	conn, err := l.n.dial(dialing, login, func() {})
+	if err != nil {
+		return false, err
 	}
+	defer conn.close()
+	defer context.AfterFunc(dialing, conn.close)()
 	l.use(p, first)
 	defer l.disconnected()
 	return l.serve(ctx, p)
@@ -294,6 +316,7 @@ func (l *listener) disconnected() {
 func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err error) {
 	timeout := l.n.cfg.DialTimeout
 	wait, awaitingReply := timeout, true
+	askedAt := time.Now()
 	var retryAt time.Time // when to retry forbidden subscriptions
 	for {
 		if !retryAt.IsZero() && time.Now().After(retryAt) {
@@ -314,9 +337,13 @@ func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err 
 		case !timedOut(err):
 			return answered, err
 		case awaitingReply:
-			return answered, errNoPong
+			mayBeSlow := l.n.patient && time.Since(askedAt) < slowLimit
+			if !mayBeSlow || l.n.checkPath(ctx, conn.raw) != nil {
+				return answered, errNoPong
+			}
 		default:
 			conn.ping()
+			askedAt = time.Now()
 			wait, awaitingReply = timeout, true
 		}
 	}

@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -19,12 +20,14 @@ const (
 type worker struct {
 	n *Node
 
-	session *session // nil without a connection
-	dialed  chan dialResult
-	dialing bool
-	dialErr error // of the last attempt to connect; nil after a success
-	lastErr error // of the last connection or attempt; nil while connected
-	tries   int   // attempts since the server last answered a request
+	session  *session // nil without a connection
+	dialed   chan dialResult
+	dialLate chan struct{} // the present attempt has passed DialTimeout, and goes on
+	dialing  bool
+	dialErr  error // of the last attempt to connect; nil after a success
+	lastErr  error // of the last connection or attempt; nil while connected
+	tries    int   // attempts since the server last answered a request
+	pacer    dialPacer
 
 	expiry  *time.Timer
 	redial  *time.Timer
@@ -32,6 +35,13 @@ type worker struct {
 	idle    *time.Timer // see keepAlive
 
 	loggedKind redlock.ErrorKind // the connection error in the log
+}
+
+// attempt is the worker's present attempt to connect. The node's mutex guards late.
+type attempt struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	late   bool // it has passed DialTimeout, and waits for a slow server
 }
 
 type dialResult struct {
@@ -62,6 +72,8 @@ func (w *worker) run() {
 		case <-w.n.wake:
 		case r := <-w.dialed:
 			w.connected(r)
+		case <-w.dialLate:
+			w.reportLateDial()
 		case <-w.redial.C:
 			w.connect()
 		case <-w.expiry.C:
@@ -96,13 +108,43 @@ func (w *worker) stop() {
 // connect starts an attempt to connect. There is never more than one.
 func (w *worker) connect() {
 	w.dialing = true
-	if w.dialErr == nil {
+	if w.dialErr == nil && w.n.connecting.Load() == nil {
 		w.n.connecting.Store(new(make(chan struct{})))
 	}
+	ctx, cancel := context.WithCancelCause(w.n.ctx)
+	w.n.mu.Lock()
+	w.n.attempt = &attempt{ctx: ctx, cancel: cancel}
+	w.n.mu.Unlock()
+	late := make(chan struct{}, 1)
+	w.dialLate = late
+	pacer := w.pacer
 	go func() {
-		s, err := w.n.connect()
+		w.n.awaitTurn(ctx, pacer)
+		s, err := w.n.connect(ctx, func() { signal(late) })
 		w.dialed <- dialResult{s, err}
 	}()
+}
+
+// reportLateDial lets an attempt that goes on count as failed. Otherwise requests and TryAcquire
+// would wait for a slow server as long as the node does.
+func (w *worker) reportLateDial() {
+	w.n.mu.Lock()
+	w.n.attempt.late = true
+	w.n.mu.Unlock()
+	w.noteDialError(errServerLate)
+	w.endConnecting()
+}
+
+func (w *worker) noteDialError(err error) {
+	w.dialErr = err
+	w.lastErr = err
+	w.logUnreachable(err)
+}
+
+// wantsNewConnection reports whether the node has ended a connection or an attempt in order to dial
+// again at once.
+func wantsNewConnection(reason error) bool {
+	return errors.Is(reason, errReconnect) || errors.Is(reason, errLeaseAtRisk)
 }
 
 // endConnecting wakes the callers that wait for the result of an attempt to connect.
@@ -112,21 +154,54 @@ func (w *worker) endConnecting() {
 	}
 }
 
-func (w *worker) connected(r dialResult) {
-	defer w.endConnecting()
+// endAttempt gives the node the session of a successful attempt, or returns why there is none.
+func (w *worker) endAttempt(r dialResult) error {
+	n := w.n
 	w.dialing = false
-	w.tries++
+	w.dialLate = nil
+	if r.err == nil {
+		n.setEligibility(r.s.eligibility)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	ended := n.attempt
+	n.attempt = nil
+	defer ended.cancel(nil)
+	// The attempt may have succeeded just before Reconnect, and at the old server.
+	if reason := context.Cause(ended.ctx); wantsNewConnection(reason) {
+		if r.err == nil {
+			r.s.close()
+		}
+		return reason
+	}
 	if r.err != nil {
-		w.dialErr, w.lastErr = r.err, r.err
-		w.redial.Reset(backoff(w.tries))
-		w.logUnreachable(r.err)
+		return r.err
+	}
+	r.s.answersLate = ended.late
+	n.session = r.s
+	return nil
+}
+
+// connected handles the result of an attempt to connect.
+func (w *worker) connected(r dialResult) {
+	err := w.endAttempt(r)
+	if wantsNewConnection(err) {
+		w.pacer = dialPacer{}
+		w.dialErr = nil
+		w.connect()
 		return
 	}
-	w.session, w.dialErr, w.lastErr = r.s, nil, nil
-	w.n.setEligibility(r.s.eligibility)
-	w.n.mu.Lock()
-	w.n.session = r.s
-	w.n.mu.Unlock()
+	defer w.endConnecting()
+	w.tries++
+	if err != nil {
+		w.pacer.record(err)
+		w.redial.Reset(backoff(w.tries))
+		w.noteDialError(err)
+		return
+	}
+	w.session = r.s
+	w.dialErr = nil
+	w.lastErr = nil
 	go w.n.readReplies(r.s)
 	w.recheck.Reset(jitter(w.n.cfg.Recheck))
 	if r.s.runID == "" {
@@ -143,8 +218,15 @@ func (w *worker) connected(r dialResult) {
 // lost replaces the connection. It does so at once, unless the lost connection was new and brought
 // no reply either.
 func (w *worker) lost(l lostSession) {
-	if l.answered || time.Since(l.connectedAt) > maxBackoff || errors.Is(l.reason, errReconnect) {
+	if l.answered || time.Since(l.connectedAt) > maxBackoff || wantsNewConnection(l.reason) {
 		w.tries = 0
+	}
+	if l.answered {
+		w.pacer = dialPacer{}
+	}
+	w.pacer.record(l.reason)
+	if w.pacer.pause() > 0 {
+		w.dialErr = l.reason // no caller may wait through the pause
 	}
 	w.session, w.lastErr = nil, l.reason
 	w.recheck.Stop()
@@ -195,11 +277,19 @@ func (w *worker) serve() {
 		rejected := w.n.flush()
 		w.n.mu.Unlock()
 		w.n.failUnsent(rejected)
-	case w.dialErr != nil:
+	case w.dialErr != nil && !w.restarting():
 		w.rejectQueued(w.n.unreachableError(w.dialErr))
 	default:
 		w.expireQueued()
 	}
+}
+
+// restarting reports whether a caller has cancelled the attempt to connect. Its request must then
+// wait for the next attempt.
+func (w *worker) restarting() bool {
+	w.n.mu.Lock()
+	defer w.n.mu.Unlock()
+	return w.n.attempt != nil && wantsNewConnection(context.Cause(w.n.attempt.ctx))
 }
 
 // rejectQueued answers all queued messages with an error.

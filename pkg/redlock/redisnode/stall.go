@@ -1,0 +1,108 @@
+package redisnode
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// stall is the time in which a patient node waits for late replies, only to discard them. It refuses
+// new requests meanwhile, so each client has at most one batch in a slow server's queue.
+type stall struct {
+	began time.Time
+	end   context.CancelFunc // stops watchStall
+}
+
+// mayStall reports whether the node keeps a connection whose reply is late. It needs n.mu.
+func (n *Node) mayStall(s *session, now time.Time) bool {
+	if !n.patient || s.broken != nil {
+		return false
+	}
+	// The acknowledgement of a newer message may still be on its way: watchStall checks that one.
+	acknowledgementDue := now.Sub(s.lastSent) >= n.cfg.NodeTimeout
+	if acknowledgementDue && !acknowledged(s.raw) {
+		return false
+	}
+	atRisk := slices.ContainsFunc(s.unanswered, func(m message) bool { return n.leaseAtRisk(&m.call.req) })
+	return s.answersLate || !atRisk
+}
+
+// beginStall marks the unanswered messages as late, and returns the requests that fail now. It needs
+// n.mu.
+func (n *Node) beginStall(s *session, now time.Time) (failed []message) {
+	// The server lacked the script for these. Their repetition would have to wait for the late replies.
+	failed = s.resends
+	s.resends = nil
+	for i := range s.unanswered {
+		m := &s.unanswered[i]
+		m.late = true
+		if m.onReply == nil {
+			failed = append(failed, *m)
+		}
+	}
+	ctx, cancel := context.WithTimeoutCause(n.ctx, s.stallLimit(), silenceError{s.raw.RemoteAddr()})
+	current := &stall{began: now, end: cancel}
+	s.stall = current
+	s.setReadDeadline(time.Time{})
+	n.background.Go(func() { n.watchStall(ctx, s, current) })
+	return failed
+}
+
+// stallLimit returns how long a stall may last. It needs the node's mutex.
+func (s *session) stallLimit() time.Duration {
+	if s.answersLate {
+		return slowLimit
+	}
+	limit := silenceLimit
+	for i := range s.unanswered {
+		// A short TTL is for a quick fail-over, which a standby's dead connection must not delay for long.
+		if ttl := s.unanswered[i].call.req.TTL; ttl > 0 {
+			limit = min(limit, ttl)
+		}
+	}
+	return limit
+}
+
+// watchStall closes the connection if the stall lasts too long, or if the server is not only slow.
+func (n *Node) watchStall(ctx context.Context, s *session, watched *stall) {
+	err := n.watchPath(ctx, s.raw)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if s.stall == watched {
+		s.fail(err)
+	}
+}
+
+// refuseDuringStall removes the requests from the queue, and returns them. The node's own commands
+// stay, or a stall would skip a check of the server's eligibility. It needs n.mu.
+func (n *Node) refuseDuringStall() (refused []unsent) {
+	var own []message
+	for _, m := range n.queue {
+		if m.onReply != nil {
+			own = append(own, m)
+			continue
+		}
+		refused = append(refused, unsent{m, n.unreachableError(errServerLate)})
+	}
+	n.queue = own
+	return refused
+}
+
+// endStall lets the connection take requests again. This method and the next need the node's mutex.
+func (s *session) endStall() {
+	if s.stall != nil {
+		s.stall.end()
+		s.stall = nil
+	}
+}
+
+// mayBeDead reports whether a new connection may get an answer sooner than this stalled one.
+func (s *session) mayBeDead(now time.Time) bool {
+	if s.stall == nil {
+		return false
+	}
+	// A late reply has just shown that the connection works. If its holder replaced it all the same,
+	// the handshakes would keep the server from the other holders' renewals.
+	provedSlow := s.answersLate && now.Sub(s.stall.began) < DefaultDialTimeout
+	return !provedSlow
+}
