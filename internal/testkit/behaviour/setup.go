@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
@@ -94,7 +95,7 @@ func (s *Setup) nodesFor(name string) []string {
 	for i, n := range s.Nodes {
 		l := link.Start(GinkgoTB(), n.Addr())
 		s.Links[name] = append(s.Links[name], l)
-		addrs[i] = l.Addr()
+		addrs[i] = strings.Replace(n.URL(), n.Addr(), l.Addr(), 1)
 	}
 	return addrs
 }

@@ -84,6 +84,11 @@ var _ = Describe("Many kinds of faults at random", func() {
 		It(name, func(ctx SpecContext) {
 			set := defaults
 			set.nodes = sizes[seed%uint64(len(sizes))]
+			set.tls = seed%3 != 0
+			if seed%3 == 2 { // with a shorter lease, a holder has no time to keep a late connection
+				set.ttl = 4 * time.Second
+				set.quarantine = set.ttl
+			}
 			sys := newSystem(set)
 			events := sys.runSeed(ctx, seed, *seedLength, never)
 			f := sys.expectRecovery(ctx, events)

@@ -21,7 +21,7 @@ import (
 
 var (
 	firstSeed   = flag.Uint64("faults.seed", 1, "first seed of the random faults")
-	seeds       = flag.Uint64("faults.seeds", 2, "number of seeds")
+	seeds       = flag.Uint64("faults.seeds", 3, "number of seeds")
 	moreSeeds   = flag.Duration("faults.for", 0, "continue with more seeds for this time")
 	seedLength  = flag.Duration("faults.length", 15*time.Second, "time of random faults for each seed")
 	freezes     = flag.Int("faults.rounds", 10, "number of holders to freeze for two TTLs")

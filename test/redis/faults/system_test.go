@@ -31,6 +31,7 @@ const (
 type settings struct {
 	nodes, candidates int
 	ttl, quarantine   time.Duration
+	tls               bool
 	unchecked         bool             // storage does not compare tokens
 	journal           exectest.Journal // if set, each candidate has a command that writes to it
 	args              []string         // more flags of the sidecars
@@ -87,12 +88,19 @@ type task struct {
 func newSystem(set settings) *system {
 	GinkgoHelper()
 	file := sidecartest.File(GinkgoTB(), password)
+	options := []redistest.Option{redistest.WithUser(user, password, redistest.MinimalRights)}
+	args := append(set.timings(), "--username="+user, "--password-file="+file)
+	if set.tls {
+		ca := redistest.NewCA(GinkgoTB())
+		options = append(options, redistest.WithTLS(ca))
+		args = append(args, "--tls-ca-file="+ca.File)
+	}
 	sys := &system{
 		set: set, log: &timeline{start: boottime.Now()},
 		Setup: &behaviour.Setup{
 			Program: program, Lock: lock, TTL: set.ttl, Linked: true, Every: 3 * time.Millisecond,
-			Nodes: redistest.Cluster(GinkgoTB(), set.nodes, redistest.WithUser(user, password, redistest.MinimalRights)),
-			Args:  append(set.timings(), "--username="+user, "--password-file="+file),
+			Nodes: redistest.Cluster(GinkgoTB(), set.nodes, options...),
+			Args:  args,
 		},
 	}
 	sys.Args = append(sys.Args, set.args...)
