@@ -303,6 +303,12 @@ reproduce: bench-build ## Reproduce faults of other lock libraries, and show pod
 fail-over: image ## Measure fail-over and lost terms at four TTLs on a new cluster, 45 minutes
 	hack/fail-over
 
+.PHONY: fleet
+fleet: ## Measure stalls and restarts of Redis under many sidecars with TLS, 15 minutes (as root; FLEETFLAGS="-run Stalls")
+	@hack/packages redis-server:redis-server
+	@test/cluster/cluster build helm
+	PATH=$$(test/cluster/cluster bin):$$PATH go test -count 1 -timeout 1h -v ./test/redis/fleet -fleet $(FLEETFLAGS)
+
 .PHONY: flood
 flood: ## Measure what a tenant that floods its quorum costs others, 2 minutes
 	@hack/packages redis-server:redis-server
