@@ -400,6 +400,7 @@ func TestTheLivenessProbeFailsWhileAScriptLoops(t *testing.T) {
 }
 
 var (
+	onlyTLS         = []string{"quorums.default.deploy.tls.enabled=true", "quorums.default.deploy.tls.only=true"}
 	nodeAddress     = regexp.MustCompile(`rediss://[a-z0-9.-]+:6380`)
 	nodeCertificate = regexp.MustCompile(`certificate: (\{.*\})`)
 )
@@ -439,11 +440,10 @@ func issueCertificate(t *testing.T, rendered []byte) (files map[string][]byte, a
 // address.
 func TestSidecarsUseTLSWithDeployedNodes(t *testing.T) {
 	t.Parallel()
-	values := []string{"quorums.default.deploy.tls.enabled=true", "quorums.default.deploy.tls.only=true"}
-	rendered := template(t, values...)
+	rendered := template(t, onlyTLS...)
 	address := string(nodeAddress.Find(rendered))
 	files, authorities := issueCertificate(t, rendered)
-	p := startRedis(t, files, values...)
+	p := startRedis(t, files, onlyTLS...)
 	var sidecar nodes.Settings
 	flags := settings.NewFlags("sidecar")
 	sidecar.AddFlags(flags)
@@ -468,11 +468,33 @@ func TestSidecarsUseTLSWithDeployedNodes(t *testing.T) {
 	if err := p.restart(); err != nil {
 		t.Errorf("the kubelet would restart a node that has too many clients: %v", err)
 	}
+}
+
+// With TLS, the probe waits behind the handshakes of all sidecars.
+func TestTheLivenessProbeWithTLSWaitsForASlowNodeButNotForever(t *testing.T) {
+	t.Parallel()
+	files, _ := issueCertificate(t, template(t, onlyTLS...))
+	p := startRedis(t, files, onlyTLS...)
+	// The probe's time runs faster here, so that the test does not take minutes.
+	const speed = 90
+	script := &p.container.LivenessProbe.Exec.Command[2]
+	var seconds int32
+	if _, err := fmt.Sscanf(*script, "timeout %d", &seconds); err != nil {
+		t.Fatal(err)
+	}
+	if limit := p.container.LivenessProbe.TimeoutSeconds; limit <= seconds {
+		t.Errorf("the kubelet ends the probe after %d s, want more than the probe's own %d s", limit, seconds)
+	}
+	*script = strings.Replace(*script, fmt.Sprint(seconds), fmt.Sprint(float64(seconds)/speed), 1)
 	if err := p.Freeze(); err != nil {
 		t.Fatal(err)
 	}
+	start := time.Now()
 	if p.restart() == nil {
 		t.Error("the kubelet would not restart a node that does not reply")
+	}
+	if waited := speed * time.Since(start); waited < 3*time.Minute {
+		t.Errorf("the kubelet would restart a slow node after %v, want 3 minutes", waited)
 	}
 	busyBox := t.TempDir()
 	if err := os.Symlink(program(t, "busybox"), filepath.Join(busyBox, "timeout")); err != nil {

@@ -2,11 +2,13 @@ package e2e_test
 
 import (
 	"context"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -55,11 +57,36 @@ var _ = Describe("The packaged chart", Label("helm"), ownCluster, func() {
 		w.waitReply(ctx, true)
 	}, SpecTimeout(4*timeout))
 
+	It("has values for production, with which Redis has three machines and accepts only TLS", specOfProduction,
+		SpecTimeout(3*timeout))
+
 	DescribeTable("lets no Pod of a parent chart start without its sidecar", specOfParent,
 		Entry("when Helm 3 installs it under a long name", "helm", strings.Repeat("r", 53), false, SpecTimeout(2*timeout)),
 		Entry("when Helm 4 adds it in an upgrade", "helm4", "shop", true, SpecTimeout(2*timeout)),
 	)
 })
+
+func specOfProduction(ctx context.Context) {
+	dir := GinkgoT().TempDir()
+	archive := packageChart(ctx, "helm", dir, "1.0.0")
+	const values = "podlease/values-production.yaml"
+	command(ctx, "tar", "-xf", archive, "-C", dir, values)
+	helm(ctx, "install", "podlease", archive, "--create-namespace", "--wait", "--values", filepath.Join(dir, values),
+		"--set", strings.Join(slices.Concat(images, quickRedis), ","))
+	Expect(fieldOfRedisPods(ctx, "spec.nodeName")).To(ConsistOf("node1", "node2", "node3"))
+	for _, address := range fieldOfRedisPods(ctx, "status.podIP") {
+		Expect((&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(address, "6379"))).Error().
+			To(MatchError(syscall.ECONNREFUSED))
+	}
+
+	w := workload{"production", "orders"}
+	newNamespace(ctx, w.namespace)
+	w.deploy(ctx, 2, "inject", "true")
+	w.serve(ctx)
+	w.waitReply(ctx, true)
+	Expect(helm(ctx, "test", "podlease")).To(MatchRegexp(`Phase: +Succeeded`))
+	Expect(fieldOfRedisPods(ctx, "status.containerStatuses[0].restartCount")).To(HaveEach("0"))
+}
 
 func specOfParent(ctx context.Context, program, release string, addedLater bool) {
 	parent, w := GinkgoT().TempDir(), workload{system, "orders"}
