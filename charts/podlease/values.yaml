@@ -243,6 +243,8 @@ networkPolicy:
   enabled: true
   # -- With `hostNetwork`: the address ranges from which the controller reaches the Redis Pods. Empty: the Redis Pods then accept every address.
   nodeCIDRs: []
+  # -- The clients that may reach the webhook's port, as in `from` of a NetworkPolicy. Include the API server, or new Pods that ask for the sidecar are refused. Empty: all clients.
+  webhookFrom: []
 
 webhook:
   # -- `Fail`: a Pod that asks for the sidecar does not start without it. The API server calls the webhook only for such Pods.
@@ -275,6 +277,10 @@ metrics:
     interval: 30s
     # -- Labels by which your Prometheus selects the ServiceMonitor.
     labels: {}
+    # -- Relabelings of the controller's targets.
+    relabelings: []
+    # -- Relabelings of the controller's samples.
+    metricRelabelings: []
   podMonitor:
     # -- Create a PodMonitor for the sidecars in all namespaces.
     enabled: false
@@ -282,6 +288,10 @@ metrics:
     interval: 30s
     # -- Labels by which your Prometheus selects the PodMonitor.
     labels: {}
+    # -- Relabelings of the sidecars' targets, after the chart's own.
+    relabelings: []
+    # -- Relabelings of the sidecars' samples, after the chart's own.
+    metricRelabelings: []
   prometheusRule:
     # -- Create alerts. They need both monitors.
     enabled: false
@@ -295,6 +305,8 @@ metrics:
     certificateDays: 14
     # -- Labels by which your Prometheus selects the alerts.
     labels: {}
+    # -- Labels of each alert, by which your Alertmanager routes it. A `severity` here replaces the chart's.
+    alertLabels: {}
 
 tests:
   # -- Create the Pod for `helm test`.

@@ -1,5 +1,5 @@
-# The address of the API server is unknown, so the webhook is open to every client. Outgoing connections are
-# not limited, because the controller needs the API server, DNS and the Redis nodes.
+# The chart cannot know the API server's address, so by default the webhook is open to every client. Outgoing
+# connections are not limited, because the controller needs the API server, DNS and the Redis nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

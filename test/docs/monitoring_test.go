@@ -9,8 +9,9 @@ import (
 
 func TestThePageOnMonitoringHasEachAlertOfTheChart(t *testing.T) {
 	page, values := read(t, root+"/docs/monitoring.md"), read(t, root+"/charts/podlease/values.yaml")
-	alerts := regexp.MustCompile(`(?s)- alert: (\w+).*?\n +for: ([^\n]+)\n.*?severity: (\w+).*?\$runbook \}\}#(\S+)`).
-		FindAllStringSubmatch(read(t, root+"/charts/podlease/templates/monitoring.yaml"), -1)
+	pattern := regexp.MustCompile(
+		`(?s)- alert: (\w+).*?\n +for: ([^\n]+)\n.*?labels: \{\{ \$(\w+).*?\$runbook \}\}#(\S+)`)
+	alerts := pattern.FindAllStringSubmatch(read(t, root+"/charts/podlease/templates/monitoring.yaml"), -1)
 	for _, alert := range alerts {
 		name, after, severity, section := alert[1], alert[2], alert[3], alert[4]
 		if key, isValue := strings.CutPrefix(strings.TrimSuffix(after, " }}"), "{{ $rule."); isValue {

@@ -16,6 +16,14 @@ spec:
   endpoints:
   - port: http-metrics
     interval: {{ .Values.metrics.serviceMonitor.interval }}
+    {{- with .Values.metrics.serviceMonitor.relabelings }}
+    relabelings:
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+    {{- with .Values.metrics.serviceMonitor.metricRelabelings }}
+    metricRelabelings:
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 {{- end }}
 {{- if .Values.metrics.podMonitor.enabled }}
 ---
@@ -34,6 +42,25 @@ spec:
   - port: podlease
     path: /metrics
     interval: {{ .Values.metrics.podMonitor.interval }}
+    relabelings:
+    # The Pod of a finished Job keeps its address, and would look like a silent sidecar.
+    - {action: drop, sourceLabels: [__meta_kubernetes_pod_phase], regex: Succeeded|Failed}
+    # A silent sidecar cannot name its lock, so the metric "up" gets the lock's hash from the Pod.
+    - {action: replace, sourceLabels: [__meta_kubernetes_pod_label_podlease_io_lock_hash], targetLabel: lock_hash}
+    # The sidecar starts after the Pod's own init containers, and those of a healthy Job may run for hours.
+    - action: replace
+      sourceLabels: [__meta_kubernetes_pod_controller_kind, __meta_kubernetes_pod_phase]
+      regex: Job;Pending
+      targetLabel: lock_hash
+      replacement: ""
+    {{- with .Values.metrics.podMonitor.relabelings }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+    metricRelabelings:
+    - {action: labeldrop, regex: lock_hash} # only "up" keeps it
+    {{- with .Values.metrics.podMonitor.metricRelabelings }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 {{- end }}
 {{- if .Values.metrics.dashboard.enabled }}
 ---
@@ -51,6 +78,8 @@ data:
 {{- if .Values.metrics.prometheusRule.enabled }}
 {{- $rule := .Values.metrics.prometheusRule }}
 {{- $runbook := printf "%s/blob/main/docs/runbook.md" .Chart.Home }}
+{{- $critical := merge dict ($rule.alertLabels | default dict) (dict "severity" "critical") | toJson }}
+{{- $warning := merge dict ($rule.alertLabels | default dict) (dict "severity" "warning") | toJson }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -69,7 +98,7 @@ spec:
       expr: max by (lock) (podlease_is_active) == 0
         {{- if .Values.clusterName }} and on (lock) podlease_state{state!="held-by-other"}{{ end }}
       for: {{ $rule.noActiveFor }}
-      labels: {severity: critical}
+      labels: {{ $critical }}
       annotations:
         summary: 'No Pod is active for lock {{`{{ $labels.lock }}`}}.'
         description: >-
@@ -77,25 +106,52 @@ spec:
           {{- range printf "count by (state) (podlease_state{lock=%q})" $labels.lock | query | sortByLabel "state" }}
           {{ .Labels.state }} ({{ .Value }}){{ end }}.`}}
         runbook_url: {{ $runbook }}#no-active-pod
+    # One alert for each Pod: with one for each lock, the starts of a CronJob's Pods could add up to 5 minutes.
+    - alert: PodleaseSidecarsSilent
+      expr: max by (lock_hash, namespace, pod) (up{lock_hash!=""}) == 0 unless on (lock_hash) up == 1
+      for: 5m
+      labels: {{ $critical }}
+      annotations:
+        summary: 'Prometheus reaches no sidecar of the lock of Pod {{`{{ $labels.namespace }}/{{ $labels.pod }}`}}.'
+        description: The lock may have no active Pod, and the other alerts cannot see that.
+        runbook_url: {{ $runbook }}#sidecars-silent
     # Prometheus scrapes the Pods at different times, and keeps the last sample of a deleted Pod for a while. So
-    # the alert counts a Pod only if it was still active 10 s after the newest term began.
+    # the alert counts a Pod only if it was still active 10 s after the newest term began. After a change
+    # of the relabelings, one Pod has two series for a while.
     - alert: PodleaseTwoActive
       expr: |-
         count by (lock) (
-          (timestamp(podlease_is_active) and podlease_is_active == 1)
+          max by (lock, instance, pod) (timestamp(podlease_is_active) and podlease_is_active == 1)
             > on (lock) group_left () (max by (lock) (podlease_active_since_timestamp_seconds) + 10)
         ) > 1
       for: 1m
-      labels: {severity: critical}
+      labels: {{ $critical }}
       annotations:
         summary: 'Two Pods are active for lock {{`{{ $labels.lock }}`}}.'
         description: The Pods probably use different Redis nodes or keys.
+        runbook_url: {{ $runbook }}#two-active-pods
+    # Such a term ends too soon for PodleaseTwoActive. A new Pod can end it before its first scrape, and
+    # increase() would miss that.
+    {{- $secondHolder := `podlease_terms_ended_total{cause="second-holder"}` }}
+    - alert: PodleaseSecondHolder
+      expr: |-
+        group by (lock) (
+          increase({{ $secondHolder }}[30m]) > 0
+          or
+          max_over_time({{ $secondHolder }}[30m]) > 0
+            unless on (lock, pod) last_over_time({{ $secondHolder }}[1h] offset 30m)
+        )
+      for: 0m
+      labels: {{ $critical }}
+      annotations:
+        summary: 'A Pod has ended its term, because lock {{`{{ $labels.lock }}`}} had a second holder.'
+        description: Two Pods were active. Your storage may reject the remaining one until you run podlease step-down.
         runbook_url: {{ $runbook }}#two-active-pods
     # Only a warning: if it concerns all Pods of a lock, PodleaseNobodyActive follows.
     - alert: PodleaseQuorumLost
       expr: sum by (namespace, pod) (podlease_node_up) <= count by (namespace, pod) (podlease_node_up) / 2
       for: {{ $rule.quorumLostFor }}
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: 'Pod {{`{{ $labels.namespace }}/{{ $labels.pod }}`}} does not reach a majority of its Redis nodes.'
         description: The Pod cannot be active.
@@ -103,7 +159,7 @@ spec:
     - alert: PodleaseNodeDown
       expr: avg by (node) (podlease_node_up) < 0.5
       for: 5m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: 'Most sidecars do not reach Redis node {{`{{ $labels.node }}`}}.'
         description: Leases continue as long as a majority of the Redis nodes works. Repair this one before another one fails.
@@ -111,7 +167,7 @@ spec:
     - alert: PodleaseRedisPodStranded
       expr: max by (redis_pod, machine) (podlease_redis_pod_stranded) > 0
       for: 5m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: 'The machine {{`{{ $labels.machine }}`}} is silent, and Kubernetes does not replace its Redis Pod.'
         description: >-
@@ -122,7 +178,7 @@ spec:
     - alert: PodleaseRedisNearlyFull
       expr: max by (quorum) (podlease_redis_connections_fill_ratio) >= 0.8
       for: 5m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: 'The Redis Pods of quorum {{`{{ $labels.quorum }}`}} have {{`{{ $value | humanizePercentage }}`}} of their connections in use.'
         description: >-
@@ -131,7 +187,7 @@ spec:
     - alert: PodleaseNodeUnfit
       expr: min by (node) (podlease_node_fit) == 0
       for: 5m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: 'Redis node {{`{{ $labels.node }}`}} is ineligible: its votes do not count.'
         description: The Redis node is a replica, belongs to a Redis Cluster, can evict keys, or is listed twice.
@@ -139,16 +195,23 @@ spec:
     - alert: PodleaseLabelOutOfSync
       expr: podlease_label_in_sync == 0
       for: {{ $rule.labelOutOfSyncFor }}
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: 'The role label of Pod {{`{{ $labels.namespace }}/{{ $labels.pod }}`}} does not match its role.'
         description: A Service that selects the label may reach the wrong Pod.
         runbook_url: {{ $runbook }}#wrong-role-label
-    # increase() extrapolates, so two ends can give a little more than 2.
+    # Only the next holder counts a dead one. A holder that survives the loss of its lease also counts itself, so
+    # the first sum has the losses, and the second one the expiries. floor() removes what increase() extrapolates.
     - alert: PodleaseRoleKeepsMoving
-      expr: sum by (lock) (increase(podlease_terms_ended_total{planned="false"}[30m])) > 2.9
+      expr: |-
+        sum by (lock) (floor(increase(podlease_terms_ended_total{planned="false"}[30m]))) >= 3
+        or
+        sum by (lock) (floor(
+          increase(podlease_terms_ended_total{planned="false",cause!~"freeze|redis-quorum|second-holder"}[30m])
+          or increase(podlease_expired_terms_total[30m])
+        )) >= 3
       for: 1m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: 'Lock {{`{{ $labels.lock }}`}} has lost its active Pod three times in 30 minutes, without a planned cause.'
         description: 'Run podlease history {{`{{ $labels.lock }}`}} for the causes.'
@@ -156,14 +219,14 @@ spec:
     - alert: PodleaseMissingSidecar
       expr: max(podlease_missing_sidecar_pods) > 0
       for: 5m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: Pods that ask for the sidecar run without it, so several of them can act at once.
         runbook_url: {{ $runbook }}#sidecar-missing
     - alert: PodleaseNodeListJump
       expr: max(podlease_node_list_jump_pods) > 0
       for: 5m
-      labels: {severity: critical}
+      labels: {{ $critical }}
       annotations:
         summary: Running Pods have a list of Redis nodes that differs from the installed list by more than one node.
         description: Two Pods could be active at once.
@@ -171,7 +234,7 @@ spec:
     - alert: PodleaseCertificateExpires
       expr: min(podlease_certificate_expiry_timestamp_seconds) - time() < {{ $rule.certificateDays }} * 86400
       for: 15m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: The certificate of the webhooks expires soon. After that, Pods that ask for the sidecar cannot start.
         runbook_url: {{ $runbook }}#certificate-expires
@@ -179,7 +242,7 @@ spec:
     - alert: PodleaseControllerAbsent
       expr: absent(podlease_certificate_expiry_timestamp_seconds)
       for: 10m
-      labels: {severity: warning}
+      labels: {{ $warning }}
       annotations:
         summary: The controller does not run, so new Pods that ask for the sidecar cannot start.
         description: Running Pods are not affected.

@@ -1,7 +1,7 @@
 {{- include "podlease.upgradeValues" . -}}
 {{- if .Values.networkPolicy.enabled }}
-# The address of the API server is unknown, so the webhook is open to every client. Outgoing connections are
-# not limited, because the controller needs the API server, DNS and the Redis nodes.
+# The chart cannot know the API server's address, so by default the webhook is open to every client. Outgoing
+# connections are not limited, because the controller needs the API server, DNS and the Redis nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -18,6 +18,11 @@ spec:
   ingress:
   - ports:
     - {port: webhook, protocol: TCP}
+  {{- with .Values.networkPolicy.webhookFrom }}
+    from:
+    {{- toYaml . | nindent 4 }}
+  - ports:
+  {{- end }}
     - {port: http-metrics, protocol: TCP}
     - {port: health, protocol: TCP}
 {{- range $name, $q := include "podlease.quorums" . | fromJson }}

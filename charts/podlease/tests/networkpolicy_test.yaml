@@ -39,3 +39,12 @@ tests:
   set: {hostNetwork: true, networkPolicy.nodeCIDRs: [10.0.0.0/16]}
   asserts:
   - equal: {path: "spec.ingress[0].from", value: [{podSelector: {}}, {namespaceSelector: {}}, {ipBlock: {cidr: 10.0.0.0/16}}]}
+- it: open the webhook only to the given clients, and the controller's other ports to all
+  documentSelector: {path: metadata.name, value: podlease-controller}
+  set: {networkPolicy.webhookFrom: [{ipBlock: {cidr: 172.16.0.0/28}}]}
+  asserts:
+  - equal:
+      path: spec.ingress
+      value:
+      - {ports: [{port: webhook, protocol: TCP}], from: [{ipBlock: {cidr: 172.16.0.0/28}}]}
+      - {ports: [{port: http-metrics, protocol: TCP}, {port: health, protocol: TCP}]}

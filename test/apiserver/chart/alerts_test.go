@@ -1,6 +1,7 @@
 package chart_test
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -55,5 +56,15 @@ func TestAlertsFireAtFaultsOnly(t *testing.T) {
 				t.Errorf("%v\n%s", err, out)
 			}
 		})
+	}
+}
+
+func TestEachAlertGetsYourLabelsAndKeepsItsSeverity(t *testing.T) {
+	usual := alerts(t)
+	for i, alert := range alerts(t, "metrics.prometheusRule.alertLabels.team=platform") {
+		want := map[string]any{"team": "platform", "severity": usual[i]["labels"].(map[string]any)["severity"]}
+		if got := alert["labels"].(map[string]any); !maps.Equal(got, want) {
+			t.Errorf("%s has the labels %v, want %v", alert["alert"], got, want)
+		}
 	}
 }

@@ -32,12 +32,12 @@ func TestPodsOfTheChartDeclineInjection(t *testing.T) {
 	}
 }
 
-var metricName = regexp.MustCompile(`podlease_[a-z_]+`)
+var metricName = regexp.MustCompile(`podlease_[a-z_]+|\bup\b`)
 
 // exportedMetrics returns the names of metrics in the source code.
 func exportedMetrics(t *testing.T) map[string]bool {
 	t.Helper()
-	exported := map[string]bool{}
+	exported := map[string]bool{"up": true} // Prometheus adds it
 	for _, root := range []string{"../../../pkg", "../../../cmd", "../../../internal"} {
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	admissionv1 "k8s.io/api/admission/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -31,55 +31,18 @@ import (
 	"github.com/podlease/podlease/internal/controller/audits"
 	"github.com/podlease/podlease/internal/controller/webhook"
 	"github.com/podlease/podlease/internal/controller/webhook/certificates"
+	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/testkit/child"
-	"github.com/podlease/podlease/internal/testkit/redistest"
-	"github.com/podlease/podlease/internal/testkit/sidecartest"
 )
 
 // answerTimeout limits each wait for Prometheus. It is long, because the machine may be busy.
 const answerTimeout = 50 * time.Second
 
-// The dashboard and the alerts must work on what the programs really export.
-func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
-	t.Parallel()
-	nodes := redistest.Cluster(t, 3)
-	program := sidecartest.Build(t)
-	targets := []target{controllerMetrics(t)}
-	for _, s := range []struct{ pod, lock, prefix string }{
-		{"a", "shop/orders", "podlease:"},
-		{"b", "shop/orders", "podlease:"},
-		{"c", "shop/twice", "one:"}, // the planted mistake: two keys for the same lock
-		{"d", "shop/twice", "two:"},
-	} {
-		sidecar := program.Start(t, sidecartest.Options{
-			Name: s.pod, Lock: s.lock, Redis: redistest.URLs(nodes),
-			Args: []string{"--ttl=3s", "--key-prefix=" + s.prefix},
-		})
-		targets = append(targets, target{sidecar.Addr, s.pod})
-	}
-	server := startPrometheus(t, targets)
-
-	queries := dashboardQueries(t)
-	const ends = "Ends of terms by cause A"
-	for name, query := range queries {
-		if name != ends {
-			server.eventuallyHasData(t, query)
-		}
-	}
-	server.eventuallyFires(t, "PodleaseTwoActive shop/twice")
-	nodes[0].Kill()
-	nodes[1].Kill()
-	server.eventuallyHasData(t, queries[ends])
-	server.eventuallyFires(t,
-		"PodleaseNobodyActive shop/orders", "PodleaseNobodyActive shop/twice",
-		"PodleaseNodeDown "+nodes[0].Addr(), "PodleaseNodeDown "+nodes[1].Addr(),
-		"PodleaseQuorumLost a", "PodleaseQuorumLost b", "PodleaseQuorumLost c", "PodleaseQuorumLost d",
-	)
-	server.eventuallyHasData(t, queries["Time without an active Pod A"]+" > 0")
+// target is a Pod that Prometheus discovers.
+type target struct {
+	addr, pod, lock, owner string
+	phase                  corev1.PodPhase
 }
-
-// target is a program that Prometheus scrapes.
-type target struct{ addr, pod string }
 
 // controllerMetrics serves the metrics of the controller's parts. Each scrape admits a Pod first.
 func controllerMetrics(t *testing.T) target {
@@ -105,7 +68,7 @@ func controllerMetrics(t *testing.T) target {
 		metrics.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
-	return target{server.Listener.Addr().String(), "controller"}
+	return target{addr: server.Listener.Addr().String(), pod: "controller"}
 }
 
 // promServer is a running Prometheus.
@@ -124,16 +87,23 @@ func startPrometheus(t *testing.T, targets []target) *promServer {
 	}
 	putRules(t, filepath.Join(dir, "rules.yaml"), "1s", rules)
 	var static []any
-	for _, s := range targets { // with the labels that a PodMonitor adds
-		static = append(static, map[string]any{
-			"targets": []string{s.addr}, "labels": map[string]string{"namespace": "shop", "pod": s.pod},
-		})
+	for _, s := range targets { // with the labels of the discovery and of the Prometheus Operator
+		static = append(static, map[string]any{"targets": []string{s.addr}, "labels": map[string]any{
+			"namespace": "shop", "pod": s.pod,
+			"__meta_kubernetes_pod_controller_kind": s.owner, "__meta_kubernetes_pod_phase": s.phase,
+			"__meta_kubernetes_pod_label_" + strings.NewReplacer(".", "_", "/", "_", "-", "_").
+				Replace(annotations.LockHash): s.lock,
+		}})
 	}
+	endpoint := sidecarEndpoint(t)
 	config, err := yaml.Marshal(map[string]any{
 		// A subquery without a step takes evaluation_interval. The dashboard must not depend on that setting.
-		"global":         map[string]any{"scrape_interval": "1s", "evaluation_interval": "24h"},
-		"rule_files":     []string{"rules.yaml"},
-		"scrape_configs": []any{map[string]any{"job_name": "podlease", "static_configs": static}},
+		"global":     map[string]any{"scrape_interval": "1s", "evaluation_interval": "24h"},
+		"rule_files": []string{"rules.yaml"},
+		"scrape_configs": []any{map[string]any{
+			"job_name": "podlease", "static_configs": static,
+			"relabel_configs": endpoint["relabelings"], "metric_relabel_configs": endpoint["metricRelabelings"],
+		}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -152,6 +122,16 @@ func startPrometheus(t *testing.T, targets []target) *promServer {
 	}
 	t.Cleanup(func() { _ = s.process.Kill() })
 	return s
+}
+
+// sidecarEndpoint returns the endpoint of the chart's PodMonitor. Its relabelings have the spelling of
+// Prometheus.
+func sidecarEndpoint(t *testing.T) map[string]any {
+	t.Helper()
+	text := strings.NewReplacer("sourceLabels:", "source_labels:", "targetLabel:", "target_label:").
+		Replace(string(template(t, "metrics.podMonitor.enabled=true")))
+	monitor := objects(t, []byte(text))["PodMonitor/podlease-system/podlease-sidecars"]
+	return monitor.Object["spec"].(map[string]any)["podMetricsEndpoints"].([]any)[0].(map[string]any)
 }
 
 // get reads the data of an answer of the API. It returns false while Prometheus does not answer.
@@ -193,21 +173,25 @@ func (s *promServer) eventually(t *testing.T, check func() error) {
 	}
 }
 
-// eventuallyHasData waits until a query returns at least one number.
-func (s *promServer) eventuallyHasData(t *testing.T, query string) {
+// query returns the numbers of a query, by the lock, Pod, cause and node of each.
+func (s *promServer) query(t *testing.T, query string) map[string]float64 {
 	t.Helper()
-	s.eventually(t, func() error {
-		var data struct {
-			Result []struct{ Value [2]any }
+	var data struct {
+		Result []struct {
+			Metric struct{ Lock, Pod, Cause, Node string }
+			Value  [2]any
 		}
-		s.get(t, "query?query="+url.QueryEscape(query), &data)
-		for _, r := range data.Result {
-			if fmt.Sprint(r.Value[1]) != "NaN" {
-				return nil
-			}
+	}
+	s.get(t, "query?query="+url.QueryEscape(query), &data)
+	numbers := map[string]float64{}
+	for _, r := range data.Result {
+		number, err := strconv.ParseFloat(r.Value[1].(string), 64)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return fmt.Errorf("no data for %s", query)
-	})
+		numbers[strings.TrimSpace(r.Metric.Lock+" "+r.Metric.Pod+r.Metric.Cause+r.Metric.Node)] = number
+	}
+	return numbers
 }
 
 // eventuallyFires waits until exactly these alerts fire. Each is a name, and the lock, node or Pod.
@@ -229,35 +213,4 @@ func (s *promServer) eventuallyFires(t *testing.T, want ...string) {
 		}
 		return nil
 	})
-}
-
-// dashboardQueries returns the queries of the dashboard by panel, with values for Grafana's
-// variables.
-func dashboardQueries(t *testing.T) map[string]string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(chart, "dashboard.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var dashboard struct {
-		Panels []struct {
-			Title   string
-			Targets []struct{ RefID, Expr string }
-		}
-	}
-	if err := json.Unmarshal(text, &dashboard); err != nil {
-		t.Fatal(err)
-	}
-	variables := strings.NewReplacer("$lock", ".*", "$__interval", "1s", "$__rate_interval", "10s",
-		"$__range_s", "60", "$__range", "60s")
-	queries := map[string]string{}
-	for _, p := range dashboard.Panels {
-		for _, q := range p.Targets {
-			queries[p.Title+" "+q.RefID] = variables.Replace(q.Expr)
-		}
-	}
-	if len(queries) < 7 {
-		t.Errorf("found %d queries, want at least 7", len(queries))
-	}
-	return queries
 }

@@ -152,6 +152,9 @@ func TestChartExplainsWrongValues(t *testing.T) {
 		"quorums.default.deploy.resources.limits.memory=64MB":             "/quorums/default/deploy/resources/limits/memory",
 		"sidecar.quarantine=1m":                                           "deploy.minReadySeconds: 45 is less",
 		"webhook.certificate.caBundle=PEM":                                "set webhook.certificate.secretName too",
+		"networkPolicy.webhookFrom[0].podSelector.app=agent":              "'app' not allowed",
+		"metrics.podMonitor.relabelings[0].target_label=team":             "'target_label' not allowed",
+		"metrics.prometheusRule.alertLabels.my-team=a":                    "'my-team' does not match",
 		"serviceAccount.create=false":                                     "serviceAccount.name: give the name",
 	} {
 		if _, err := render(t, "1.37.0", value); err == nil || !strings.Contains(err.Error(), message) {

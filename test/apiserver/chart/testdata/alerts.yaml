@@ -42,6 +42,26 @@ tests:
   - {series: 'podlease_certificate_expiry_timestamp_seconds{pod="controller-b"}', values: 7776000x60}
   promql_expr_test: *silent
 
+- name: one sidecar is silent, and each Pod of a CronJob is scraped before its sidecar listens
+  interval: 1m
+  input_series:
+  - {series: 'up{lock_hash="orders",pod="a"}', values: 0x15}
+  - {series: 'up{lock_hash="orders",pod="b"}', values: 1x15}
+  - {series: 'up{lock_hash="report",pod="run-1"}', values: 0x3 stale}
+  - {series: 'up{lock_hash="report",pod="run-2"}', values: _x4 0x3 stale}
+  - {series: 'up{pod="without-podlease"}', values: 0x15}
+  - {series: 'podlease_certificate_expiry_timestamp_seconds{pod="controller"}', values: 7776000x60}
+  promql_expr_test: *silent
+
+- name: a new relabeling gives the holder a second series
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{lock="shop/orders",pod="a"}', values: 1x10}
+  - {series: 'podlease_is_active{lock="shop/orders",pod="a",team="x"}', values: _x11 1x20}
+  - {series: 'podlease_active_since_timestamp_seconds{lock="shop/orders",pod="a",team="x"}', values: _x11 1x20}
+  - {series: 'podlease_certificate_expiry_timestamp_seconds{pod="controller"}', values: 7776000x60}
+  promql_expr_test: *silent
+
 # Faults. Alerts about each lock, Pod or node:
 
 - name: no Pod is active
@@ -133,6 +153,56 @@ tests:
     eval_time: 20m
     exp_samples:
     - {labels: '{lock="a/flaps"}', value: 1}
+
+- name: each dead or frozen holder counts once
+  interval: 30s
+  input_series:
+  # Each holder counts the one before it, and then dies too.
+  - {series: 'podlease_expired_terms_total{lock="a/five-killed",pod="1"}', values: 0x2 1x2 stale}
+  - {series: 'podlease_expired_terms_total{lock="a/five-killed",pod="2"}', values: _x3 0x2 1x2 stale}
+  - {series: 'podlease_expired_terms_total{lock="a/five-killed",pod="3"}', values: _x6 0x2 1x2 stale}
+  - {series: 'podlease_expired_terms_total{lock="a/five-killed",pod="4"}', values: _x9 0x2 1x2 stale}
+  - {series: 'podlease_expired_terms_total{lock="a/five-killed",pod="5"}', values: _x12 0x2 1x30}
+  - {series: 'podlease_expired_terms_total{lock="a/three-restarts",pod="0"}', values: 0x5 1x5 0x5 1x30}
+  - {series: 'podlease_expired_terms_total{lock="a/three-restarts",pod="1"}', values: 0x11 1x5 0x30}
+  - {series: 'podlease_expired_terms_total{lock="a/two-killed",pod="1"}', values: 0 1 stale}
+  - {series: 'podlease_expired_terms_total{lock="a/two-killed",pod="2"}', values: _ 0 1 stale}
+  - {series: 'podlease_expired_terms_total{lock="a/two-frozen",pod="1"}', values: 0x10 1x10 2x20}
+  - {series: 'podlease_terms_ended_total{lock="a/two-frozen",pod="0",cause="freeze",planned="false"}', values: 0x10 1x10 2x20}
+  - {series: 'podlease_expired_terms_total{lock="a/mixed",pod="1"}', values: 0x30 1x10}
+  - {series: 'podlease_terms_ended_total{lock="a/mixed",pod="1",cause="app-failed",planned="false"}', values: 0x10 1x10 2x20}
+  promql_expr_test:
+  - expr: count by (lock) (max_over_time(ALERTS{alertname="PodleaseRoleKeepsMoving",alertstate="firing"}[1h]))
+    eval_time: 20m
+    exp_samples:
+    - {labels: '{lock="a/five-killed"}', value: 1}
+    - {labels: '{lock="a/three-restarts"}', value: 1}
+    - {labels: '{lock="a/mixed"}', value: 1}
+
+- name: all sidecars of a lock are silent, also one that has never answered
+  interval: 30s
+  input_series:
+  - {series: 'up{lock_hash="orders",pod="a"}', values: 1x2 0x20}
+  - {series: 'up{lock_hash="blocked",pod="b"}', values: 0x20}
+  - {series: 'up{lock_hash="other",pod="c"}', values: 1x20}
+  promql_expr_test:
+  - expr: count by (alertname, pod) (ALERTS{alertstate="firing"})
+    eval_time: 7m
+    exp_samples:
+    - {labels: '{alertname="PodleaseSidecarsSilent",pod="a"}', value: 1}
+    - {labels: '{alertname="PodleaseSidecarsSilent",pod="b"}', value: 1}
+
+- name: a term ends for a second holder, also before the Pod's first scrape
+  interval: 1m
+  input_series:
+  - {series: 'podlease_terms_ended_total{lock="a/old-pod",pod="0",cause="second-holder"}', values: 0x39 1x40}
+  - {series: 'podlease_terms_ended_total{lock="a/new-pod",pod="1",cause="second-holder"}', values: _x40 1x40}
+  - {series: 'podlease_terms_ended_total{lock="a/healthy",pod="2",cause="second-holder"}', values: _x40 0x40}
+  promql_expr_test:
+  - expr: &second count by (lock) (ALERTS{alertname="PodleaseSecondHolder",alertstate="firing"})
+    eval_time: 40m
+    exp_samples: [{labels: '{lock="a/old-pod"}', value: 1}, {labels: '{lock="a/new-pod"}', value: 1}]
+  - {expr: *second, eval_time: 71m}
 
 - name: one quorum has 80 % of its connections in use
   interval: 30s
