@@ -108,7 +108,7 @@ func withDefaults(opt redlock.Options) (redlock.Options, error) {
 	}
 	times, v := given.Times(), given.Check()
 	if times.StopBudget < 0 && os.Getenv(timing.UnsafeVariable) == "1" {
-		v = given.CheckUnsafe()
+		v = given.CheckAllowingUnsafe()
 	}
 	if v != nil {
 		cause := v.Cause(given.Has)

@@ -31,7 +31,7 @@ func (a *admission) leave(q *queue) {
 // view says why the backlog waits.
 func (a *admission) view(now time.Duration) View {
 	for q := range a.admitted {
-		if m := q.current.stateMachine; m.listening {
+		if m := q.current.stateMachine; m.listening { // its first attempt has failed, so it knows why
 			return m.whyWaiting(now)
 		}
 	}
@@ -45,12 +45,12 @@ func (m *lockStateMachine) needsAdmission(now time.Duration) bool {
 	if m.state != stateWatching {
 		return m.state == stateProbing || m.state == stateContending
 	}
-	usable := m.count(func(p *peer) bool {
-		e, failed := errors.AsType[*NodeError](p.err)
+	usable := m.count(func(node *nodeView) bool {
+		e, failed := errors.AsType[*NodeError](node.err)
 		down := failed && (e.Kind == KindTimeout || e.Kind == KindConnection)
-		hasResult := p.seen || p.err != nil
-		return hasResult && !down && !p.quarantined(now)
+		hasResult := node.seen || node.err != nil
+		return hasResult && !down && !node.quarantined(now)
 	})
 	owner, _ := m.topOwner()
-	return usable < Quorum(len(m.peers)) && owner == ""
+	return usable < Quorum(len(m.nodes)) && owner == ""
 }

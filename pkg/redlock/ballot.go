@@ -44,7 +44,8 @@ func newBallot(n int, ttl, stopBudget time.Duration) ballot {
 // clock for now in the same critical section. If the lease ended before now, the reply does not
 // count (rule 9).
 func (b *ballot) count(i int, sent, now time.Duration, r Reply) {
-	b.holding(now)
+	// Check the expiry first. Otherwise a late reply could revive a lease whose workload is stopping.
+	b.updateHolding(now)
 	if b.dead {
 		return
 	}
@@ -69,7 +70,8 @@ func (b *ballot) count(i int, sent, now time.Duration, r Reply) {
 		}
 	case Released, Gone:
 	}
-	b.holding(now)
+	// A void vote may have ended the lease, and the next reply must not bring it back.
+	b.updateHolding(now)
 }
 
 // deadline returns when there are too few valid votes for a quorum: the q-th latest expiry (rule
@@ -96,17 +98,18 @@ func (b *ballot) isDuplicate(i int) bool {
 		if j == i || w.until == 0 || w.serverID != v.serverID {
 			continue
 		}
-		if w.until > v.until || w.until == v.until && j < i {
+		winsTie := w.until == v.until && j < i // of two equal votes, exactly one must count
+		if w.until > v.until || winsTie {
 			return true
 		}
 	}
 	return false
 }
 
-// holding reports whether the candidate holds the lease: a quorum has voted, and the votes are
-// valid for longer than the stop budget. A lease that has ended is never held again (rule 9), so
-// holding also marks the ballot of such a lease as dead.
-func (b *ballot) holding(now time.Duration) bool {
+// updateHolding reports whether the candidate holds the lease: a quorum has voted, and the votes
+// are valid for longer than the stop budget. A lease that has ended is never held again (rule 9), so
+// it also marks the ballot of such a lease as dead.
+func (b *ballot) updateHolding(now time.Duration) bool {
 	if b.dead {
 		return false
 	}

@@ -36,7 +36,7 @@ func TestQuorumIsAMajorityOfTheConfiguredNodes(t *testing.T) {
 func TestTheDeadlineComesFromTheQthLatestVote(t *testing.T) {
 	b := newTestBallot(3)
 	b.count(0, at(0), at(0.1), taken("a"))
-	if b.holding(at(0.1)) {
+	if b.updateHolding(at(0.1)) {
 		t.Fatal("one vote of three makes a quorum, want two")
 	}
 	b.count(1, at(2), at(2.1), taken("b"))
@@ -84,7 +84,7 @@ func TestCounterexampleAWithdrawnAttemptCountsNoVotes(t *testing.T) {
 	b.dead = true // the attempt has withdrawn and releases its votes
 	b.count(0, at(0), at(0.1), taken("1"))
 	b.count(1, at(0), at(0.1), taken("2"))
-	if b.holding(at(0.1)) || b.validVotes(at(0.1)) != 0 {
+	if b.updateHolding(at(0.1)) || b.validVotes(at(0.1)) != 0 {
 		t.Fatal("a withdrawn attempt counts late votes")
 	}
 }
@@ -97,7 +97,7 @@ func TestCounterexampleARetryDoesNotExtendOlderVotes(t *testing.T) {
 	if got := b.deadline(); got != at(9.9) {
 		t.Fatalf("deadline %v, want 9.9s, from the first vote", got)
 	}
-	if b.holding(at(9.1)) {
+	if b.updateHolding(at(9.1)) {
 		t.Fatal("the ballot holds the lease with less than a stop budget left")
 	}
 }
@@ -107,15 +107,15 @@ func TestCounterexampleALateRenewalDoesNotReviveALease(t *testing.T) {
 	b := newTestBallot(3)
 	b.count(0, at(0), at(0.1), taken("1"))
 	b.count(1, at(0), at(0.1), taken("2"))
-	if !b.holding(at(7.39)) {
+	if !b.updateHolding(at(7.39)) {
 		t.Fatal("the ballot loses the lease before the stop budget begins")
 	}
-	if b.holding(at(7.41)) {
+	if b.updateHolding(at(7.41)) {
 		t.Fatal("the ballot holds the lease within the stop budget")
 	}
 	b.count(0, at(7.3), at(8), extended("1"))
 	b.count(1, at(7.3), at(8), extended("2"))
-	if b.holding(at(8)) {
+	if b.updateHolding(at(8)) {
 		t.Fatal("a late renewal revives the lease")
 	}
 }
@@ -127,7 +127,7 @@ func TestALateReplyDoesNotReviveALease(t *testing.T) {
 	b.count(1, at(0), at(0.1), taken("2"))
 	b.count(0, at(7.3), at(8), extended("1"))
 	b.count(1, at(7.3), at(8), extended("2"))
-	if b.holding(at(8)) {
+	if b.updateHolding(at(8)) {
 		t.Fatal("a late reply revives the lease")
 	}
 }
@@ -138,11 +138,11 @@ func TestCounterexampleOneServerHasOneVote(t *testing.T) {
 	for i := range 3 {
 		b.count(i, at(0), at(0.1), taken("same"))
 	}
-	if b.holding(at(0.1)) {
+	if b.updateHolding(at(0.1)) {
 		t.Fatal("three names of one server make a quorum")
 	}
 	b.count(1, at(1), at(1.1), taken("other"))
-	if !b.holding(at(1.1)) {
+	if !b.updateHolding(at(1.1)) {
 		t.Fatal("two servers with three names make no quorum")
 	}
 }
@@ -154,11 +154,11 @@ func TestCounterexampleARefusalVoidsItsVote(t *testing.T) {
 		b.count(i, at(0), at(0.1), taken(string(rune('a'+i))))
 	}
 	b.count(0, at(1), at(1.1), held("B"))
-	if !b.holding(at(1.1)) {
+	if !b.updateHolding(at(1.1)) {
 		t.Fatal("three votes of four make no quorum")
 	}
 	b.count(1, at(1), at(1.1), held("B"))
-	if b.holding(at(1.1)) {
+	if b.updateHolding(at(1.1)) {
 		t.Fatal("two votes of four make a quorum")
 	}
 }
@@ -168,11 +168,11 @@ func TestAMissingKeyVoidsAVoteUnlessTheNodeIsInQuarantine(t *testing.T) {
 	b.count(0, at(0), at(0.1), taken("1"))
 	b.count(1, at(0), at(0.1), taken("2"))
 	b.count(0, at(1), at(1.1), inQuarantine(Reply{Outcome: Absent, ServerID: "1'"}))
-	if !b.holding(at(1.1)) {
+	if !b.updateHolding(at(1.1)) {
 		t.Fatal("a missing key voids the vote of a node in quarantine, want it to count: the node restarted")
 	}
 	b.count(0, at(2), at(2.1), Reply{Outcome: Absent, ServerID: "1"})
-	if b.holding(at(2.1)) {
+	if b.updateHolding(at(2.1)) {
 		t.Fatal("a missing key does not void the vote of a node that has left quarantine")
 	}
 }

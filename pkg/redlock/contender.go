@@ -100,7 +100,8 @@ func (c *Contender) acquire(ctx context.Context, how eventKind) (*Lease, error) 
 	if err := c.locker.checkKeys(c.stateMachine.lock, c.stateMachine.keys); err != nil {
 		return nil, err
 	}
-	if err := ctx.Err(); err != nil && c.View().Votes == 0 { // a holder still gets its lease
+	// Only a holder has votes. It gets its lease even if ctx has ended.
+	if err := ctx.Err(); err != nil && c.View().Votes == 0 {
 		return nil, c.waitError(err)
 	}
 	c.step(event{kind: how})
@@ -110,8 +111,11 @@ func (c *Contender) acquire(ctx context.Context, how eventKind) (*Lease, error) 
 // await waits until the state machine has the lease or has given up.
 func (c *Contender) await(ctx context.Context) (lease *Lease, err error) {
 	stopped := c.wait(ctx, func() bool {
-		lease, err = c.lease, c.stateMachine.err
-		return lease != nil || c.stateMachine.state == stateIdle && c.turn.place == nil
+		lease = c.lease
+		err = c.stateMachine.err
+		queued := c.turn.place != nil // the state machine is also idle before its caller's turn
+		gaveUp := c.stateMachine.state == stateIdle && !queued
+		return lease != nil || gaveUp
 	})
 	if stopped != nil || errors.Is(err, ErrClosed) {
 		err = c.waitError(cmp.Or(stopped, ErrClosed))
@@ -171,7 +175,7 @@ func (c *Contender) SinceRelease() time.Duration {
 
 // Nodes describes each node, in the configured order.
 func (c *Contender) Nodes() (nodes []NodeStatus) {
-	c.query(func(now time.Duration) { nodes = c.stateMachine.nodes(now) })
+	c.query(func(now time.Duration) { nodes = c.stateMachine.nodeStatuses(now) })
 	return nodes
 }
 

@@ -31,7 +31,7 @@ type attempt struct {
 
 // contend starts an attempt. A proposal for a fencing token needs the clocks of a quorum. If they
 // are unknown, contend probes the nodes first (rule 16). It also does so after a second holder (rule
-// 28). Its result is that of decide.
+// 28). Like each decide function, it reports whether step must decide again.
 func (m *lockStateMachine) contend(now time.Duration, why cause) bool {
 	m.attemptBegan = now
 	switch {
@@ -48,7 +48,7 @@ func (m *lockStateMachine) contend(now time.Duration, why cause) bool {
 
 func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 	opt := &m.servers.opt
-	m.ballot = newBallot(len(m.peers), opt.TTL, opt.StopBudget)
+	m.ballot = newBallot(len(m.nodes), opt.TTL, opt.StopBudget)
 	if !opt.NoFencing {
 		var err error
 		m.ballot.proposal, err = m.servers.proposeFence(m.keys.Fence, now)
@@ -66,7 +66,7 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 		// has its key did not get the release.
 		patientUntil: now + min(opt.NodeTimeout, 4*m.servers.roundTrip()+time.Millisecond),
 	}
-	m.standby.released, m.standby.releasedBy, m.standby.notifiedLate = false, "", false
+	m.standby.forgetRelease()
 	m.become(stateContending, why)
 	if m.attempt.first == everyNode {
 		m.askAll(now)
@@ -86,10 +86,11 @@ func (m *lockStateMachine) firstNode(now time.Duration) int {
 		return everyNode
 	}
 	for _, i := range m.order {
-		if p := &m.peers[i]; p.err == nil && !p.quarantined(now) && !m.servers.slow(i) {
+		if node := &m.nodes[i]; node.err == nil && !node.quarantined(now) && !m.servers.slow(i) {
 			return i
 		}
 	}
+	// No node looks good, so each attempt begins at another one.
 	return m.order[m.standby.failures%len(m.order)]
 }
 
@@ -98,11 +99,13 @@ func (m *lockStateMachine) firstNode(now time.Duration) int {
 // answer, the next attempt begins at another node: requests to all nodes would add to an overload.
 func (m *lockStateMachine) decideFirst(now time.Duration) bool {
 	a := &m.attempt
-	first := &m.peers[a.first]
+	first := &m.nodes[a.first]
 	refused := first.take.refuser() != ""
 	switch {
-	case first.take.pending, m.outdated(&first.take) && !m.due(now, a.patientUntil):
+	case first.take.pending:
 		return false
+	case m.refusalOutdated(&first.take) && !m.dueElseWake(now, a.patientUntil):
+		return false // the node's release notice makes the attempt ask it again
 	case refused && m.isRival(now, first):
 		m.expectHolder(now, first)
 		return m.withdraw(now, "another candidate was first")
@@ -116,29 +119,34 @@ func (m *lockStateMachine) decideFirst(now time.Duration) bool {
 
 // ownerHasFailed reports whether the owner of a node's key has had enough time to acquire the
 // lease, but is not known to have a quorum.
-func (m *lockStateMachine) ownerHasFailed(now time.Duration, p *peer) bool {
-	return now >= p.ownerSince+m.servers.opt.NodeTimeout && m.nodesWith(p.owner) < m.ballot.quorum
+func (m *lockStateMachine) ownerHasFailed(now time.Duration, node *nodeView) bool {
+	return now >= node.ownerSince+m.servers.opt.NodeTimeout && m.nodesWith(node.owner) < m.ballot.quorum
 }
 
 // expectHolder assumes that the owner of the first node's key also gets the votes of the other
 // nodes. The probes of a new token show whether it did (rule 15).
-func (m *lockStateMachine) expectHolder(now time.Duration, first *peer) {
-	for i := range m.peers {
-		p := &m.peers[i]
-		if p.err != nil || p.quarantined(now) {
+func (m *lockStateMachine) expectHolder(now time.Duration, first *nodeView) {
+	for i := range m.nodes {
+		node := &m.nodes[i]
+		if node.err != nil || node.quarantined(now) {
 			continue
 		}
-		if p.owner != first.owner {
-			p.owner, p.ownerSince, p.conflict = first.owner, now, first.conflict
+		if node.owner != first.owner {
+			node.owner = first.owner
+			node.ownerSince = now
+			node.settingsConflict = first.settingsConflict
 		}
-		p.seen, p.expires, p.freeAt = true, first.expires, first.freeAt
+		node.seen = true
+		node.expires = first.expires
+		node.freeAt = first.freeAt
 	}
 }
 
 // decideProbing begins the attempt when all nodes have answered. A quorum of answers is not enough:
 // the last node may store a higher fencing token.
 func (m *lockStateMachine) decideProbing(now time.Duration) bool {
-	if m.count(func(p *peer) bool { return p.probing }) > 0 && !m.due(now, m.attemptBegan+m.servers.opt.NodeTimeout) {
+	probesPending := m.count(func(node *nodeView) bool { return node.probing }) > 0
+	if probesPending && !m.dueElseWake(now, m.attemptBegan+m.servers.opt.NodeTimeout) {
 		return false
 	}
 	switch {
@@ -159,7 +167,7 @@ func (m *lockStateMachine) decideProbing(now time.Duration) bool {
 // decideContending wins, continues or withdraws the attempt, depending on the replies so far.
 func (m *lockStateMachine) decideContending(now time.Duration) bool {
 	a := &m.attempt
-	holding := m.ballot.holding(now)
+	holding := m.ballot.updateHolding(now)
 	switch {
 	case m.ballot.dead:
 		return m.withdraw(now, "the votes arrived too late")
@@ -174,12 +182,12 @@ func (m *lockStateMachine) decideContending(now time.Duration) bool {
 	case m.possibleVotes(now) < m.ballot.quorum && !m.wantsToKnowHolder(now):
 		return m.withdraw(now, "other candidates have the votes")
 	case !m.missesVotes():
-		return false
-	case a.patient && m.due(now, a.patientUntil):
+		return false // each pending take ends in a reply or an error, so this needs no timer
+	case a.patient && m.dueElseWake(now, a.patientUntil):
 		m.losePatience(now)
-	case m.due(now, m.attemptEnds()):
+	case m.dueElseWake(now, m.attemptEnds()):
 		return m.withdraw(now, "no reply from a quorum in time")
-	case m.due(now, a.retryAt):
+	case m.dueElseWake(now, a.retryAt):
 		a.retryAt = now + m.servers.opt.NodeTimeout
 		m.askMissing(now)
 	default:
@@ -200,9 +208,9 @@ func (m *lockStateMachine) attemptEnds() time.Duration {
 
 // missesVotes reports whether some node did not grant its vote, or no more replies can come.
 func (m *lockStateMachine) missesVotes() bool {
-	return !m.takesPending() || m.count(func(p *peer) bool {
-		repliedWithoutVote := p.take.outcome != 0 && !p.take.outcome.grants()
-		return p.take.err != nil || repliedWithoutVote
+	return !m.takesPending() || m.count(func(node *nodeView) bool {
+		repliedWithoutVote := node.take.outcome != noReply && !node.take.outcome.grants()
+		return node.take.err != nil || repliedWithoutVote
 	}) > 0
 }
 
@@ -211,8 +219,8 @@ func (m *lockStateMachine) missesVotes() bool {
 // only when that key expires.
 func (m *lockStateMachine) losePatience(now time.Duration) {
 	m.attempt.patient = false
-	for i := range m.peers {
-		if r := m.peers[i].take.refuser(); r != "" && r == m.attempt.releasedBy {
+	for i := range m.nodes {
+		if r := m.nodes[i].take.refuser(); r != "" && r == m.attempt.releasedBy {
 			m.askAgain(now, i)
 		}
 	}
@@ -220,8 +228,8 @@ func (m *lockStateMachine) losePatience(now time.Duration) {
 
 // askMissing asks every node again whose vote is missing and that has not refused.
 func (m *lockStateMachine) askMissing(now time.Duration) {
-	for i := range m.peers {
-		if m.wantsVote(now, i) && !m.peers[i].take.refused() {
+	for i := range m.nodes {
+		if m.wantsVote(now, i) && !m.nodes[i].take.refused() {
 			m.ask(now, i)
 		}
 	}
@@ -240,16 +248,19 @@ func (m *lockStateMachine) wantsVote(now time.Duration, i int) bool {
 func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 	rival := m.hasRival(now)
 	votes := 0
-	for i := range m.peers {
-		t := &m.peers[i].take
+	for i := range m.nodes {
+		t := &m.nodes[i].take
 		switch {
 		case now < m.ballot.votes[i].until:
 			votes++
-		case t.outcome == 0:
-			if !rival || m.awaits(i) || m.attempt.patient && t.err == nil && !m.servers.slow(i) {
+		case t.outcome == noReply:
+			// Waiting costs nothing without a rival. With one, this attempt's votes block it, so the
+			// attempt waits only if it is decisive, or for a quick node.
+			replyLikely := m.attempt.patient && t.err == nil && !m.servers.slow(i)
+			if !rival || m.awaits(i) || replyLikely {
 				votes++
 			}
-		case t.pending, t.outcome == Late, m.outdated(t):
+		case t.pending, t.outcome == Late, m.refusalOutdated(t): // the next reply may differ from the last
 			votes++
 		}
 	}
@@ -259,16 +270,16 @@ func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 // awaits reports whether a decisive attempt waits for node i, however distant it is. Only a node
 // whose last request failed is not worth that.
 func (m *lockStateMachine) awaits(i int) bool {
-	t := &m.peers[i].take
-	return m.attempt.decisive && t.pending && t.outcome == 0 && m.servers.histories[i].lastErr == nil
+	t := &m.nodes[i].take
+	return m.attempt.decisive && t.pending && t.outcome == noReply && m.servers.histories[i].lastErr == nil
 }
 
 // hasRival reports whether a node's vote belongs to another attempt, which may be an old one of
 // this candidate.
 func (m *lockStateMachine) hasRival(now time.Duration) bool {
-	return m.count(func(p *peer) bool {
-		t := &p.take
-		return !t.pending && t.err == nil && t.outcome == Held && m.isRival(now, p)
+	return m.count(func(node *nodeView) bool {
+		t := &node.take
+		return !t.pending && t.err == nil && t.outcome == Held && m.isRival(now, node)
 	}) > 0
 }
 
@@ -276,13 +287,13 @@ func (m *lockStateMachine) hasRival(now time.Duration) bool {
 // lease. The old holder's token is no rival. Neither is that of a failed attempt: if its candidate
 // crashed, its votes stay until they expire. A decisive attempt cannot tell that from a rival that
 // has waited for the same silent node.
-func (m *lockStateMachine) isRival(now time.Duration, p *peer) bool {
-	return !m.outdated(&p.take) && (m.attempt.decisive || !m.ownerHasFailed(now, p))
+func (m *lockStateMachine) isRival(now time.Duration, node *nodeView) bool {
+	return !m.refusalOutdated(&node.take) && (m.attempt.decisive || !m.ownerHasFailed(now, node))
 }
 
-// outdated reports whether a node refused because of the old holder's key. The release of that key
+// refusalOutdated reports whether a node refused because of the old holder's key. The release of that key
 // may still be on its way (rule 15).
-func (m *lockStateMachine) outdated(t *take) bool {
+func (m *lockStateMachine) refusalOutdated(t *take) bool {
 	return m.attempt.patient && t.outcome == Held && t.refusedBy != "" && t.refusedBy == m.attempt.releasedBy
 }
 
@@ -295,8 +306,13 @@ func (m *lockStateMachine) wantsToKnowHolder(now time.Duration) bool {
 		return false
 	}
 	harmless := (m.attempt.patient || m.once) && m.ballot.validVotes(now) == 0
-	for i := range m.peers {
-		if t := &m.peers[i].take; harmless && t.pending && t.outcome == 0 || m.once && m.awaits(i) {
+	for i := range m.nodes {
+		t := &m.nodes[i].take
+		firstReplyDue := t.pending && t.outcome == noReply
+		if harmless && firstReplyDue {
+			return true
+		}
+		if m.once && m.awaits(i) {
 			return true
 		}
 	}
@@ -305,18 +321,22 @@ func (m *lockStateMachine) wantsToKnowHolder(now time.Duration) bool {
 
 // topRefuser returns the token because of which most nodes refused this attempt.
 func (m *lockStateMachine) topRefuser() (owner string, nodes int) {
-	return m.mostFrequent(func(p *peer) string { return p.take.refuser() })
+	return m.mostFrequent(func(node *nodeView) string { return node.take.refuser() })
 }
 
 // refusedInConflict reports whether a node refused because of a candidate whose settings conflict
 // with this candidate's (rules 3 and 20).
 func (m *lockStateMachine) refusedInConflict() bool {
-	return m.count(func(p *peer) bool { return p.conflict != "" && p.take.refuser() == p.owner }) > 0
+	return m.count(func(node *nodeView) bool {
+		return node.settingsConflict != "" && node.take.refuser() == node.owner
+	}) > 0
 }
 
 func (m *lockStateMachine) win(now time.Duration) {
 	m.err = nil
-	m.standby, m.renewal, m.wasHolder = standby{}, renewal{}, true
+	m.standby = standby{}
+	m.renewal = renewal{}
+	m.wasHolder = true
 	m.become(stateHolding, causeWon)
 	m.report(now, ResultWon)
 }
@@ -324,13 +344,13 @@ func (m *lockStateMachine) win(now time.Duration) {
 // withdraw ends the attempt, and releases its votes without a notice (rule 11).
 func (m *lockStateMachine) withdraw(now time.Duration, why string) bool {
 	result := m.attemptResult()
-	m.standby.lastFailure = failure{result, why, m.takeErrors()}
+	m.standby.lastFailure = failure{result, why, m.voteErrors()}
 	m.standby.sawSplit = m.standby.sawSplit || result == ResultSplit
 	if result == ResultHeld {
 		m.standby.failures = 0
-		for i := range m.peers {
-			if p := &m.peers[i]; p.owner != "" && p.owner == m.attempt.releasedBy {
-				p.ownerSince = now // probe this node again soon, because its release notice may be lost
+		for i := range m.nodes {
+			if node := &m.nodes[i]; node.owner != "" && node.owner == m.attempt.releasedBy {
+				node.ownerSince = now // probe this node again soon, because its release notice may be lost
 			}
 		}
 	} else {
@@ -345,9 +365,11 @@ func (m *lockStateMachine) withdraw(now time.Duration, why string) bool {
 	return more
 }
 
-// giveUp waits for the next attempt. If TryAcquire makes none, giveUp sets the error.
+// giveUp makes the candidate a standby until its next attempt. If TryAcquire makes none, giveUp
+// sets its error instead. It reports whether step must decide again.
 func (m *lockStateMachine) giveUp(now time.Duration, c cause, why string) bool {
-	if m.once && (c != causeWithdrawn || !m.breaksTie(now)) {
+	triesAgain := !m.once || (c == causeWithdrawn && m.breaksTie(now))
+	if !triesAgain {
 		m.err = m.whyNot(now, why)
 		m.become(stateIdle, causeOnce)
 		return false
@@ -359,16 +381,18 @@ func (m *lockStateMachine) giveUp(now time.Duration, c cause, why string) bool {
 // breaksTie reports whether TryAcquire repeats the attempt that it withdraws. The next one must have a
 // whole node timeout: if it withdrew with a quorum on its way, its rivals would report a holder.
 func (m *lockStateMachine) breaksTie(now time.Duration) bool {
-	refusals := m.count(func(p *peer) bool { return p.take.outcome == Held })
+	refusals := m.count(func(node *nodeView) bool { return node.take.outcome == Held })
 	tie := refusals > 0 && m.view(now).Obstacle == NoObstacle
 	return tie && m.standby.backoff+m.servers.opt.NodeTimeout <= m.attemptEnds()
 }
 
 // attemptResult says how an attempt that did not win ended.
 func (m *lockStateMachine) attemptResult() Result {
-	answered := m.count(func(p *peer) bool { return p.take.err == nil && p.take.outcome != 0 })
-	switch _, nodes := m.topRefuser(); {
-	case nodes >= m.ballot.quorum, nodes > 0 && m.attempt.first != everyNode:
+	answered := m.count(func(node *nodeView) bool { return node.take.err == nil && node.take.outcome != noReply })
+	_, nodes := m.topRefuser()
+	firstNodeRefused := nodes > 0 && m.attempt.first != everyNode
+	switch {
+	case nodes >= m.ballot.quorum, firstNodeRefused:
 		return ResultHeld
 	case nodes == 0, answered < m.ballot.quorum:
 		return ResultNoQuorum // the missing answers could have decided the attempt
@@ -386,7 +410,8 @@ func (m *lockStateMachine) backOff(now time.Duration) {
 	if m.once {
 		longest = m.servers.opt.NodeTimeout / 2
 	}
-	s.backoff = now + m.randomWait(min(4*trip<<min(s.failures, 12), longest))
+	limit := min((4*trip)<<min(s.failures, 12), longest)
+	s.backoff = now + m.randomWait(limit)
 	s.failures++
 }
 

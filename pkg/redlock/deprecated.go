@@ -21,7 +21,7 @@ func (l *Locker) Contest(lock string) *Contest { return l.NewContender(lock) }
 // Deprecated: Use [Contender.Probe], which does not wait.
 func (c *Contender) Look(ctx context.Context) {
 	c.Probe()
-	_ = c.wait(ctx, func() bool { return c.stateMachine.count(func(p *peer) bool { return p.probing }) == 0 })
+	_ = c.wait(ctx, func() bool { return c.stateMachine.count(func(p *nodeView) bool { return p.probing }) == 0 })
 }
 
 // TTL returns how long a lease lasts without renewal.
@@ -94,10 +94,10 @@ func (e countedError) Unwrap() []error { return []error{e.error, e.votes} }
 
 // withQuorumError lets errors.As find a QuorumError for the round that began at the given time.
 func (m *lockStateMachine) withQuorumError(err error, began time.Duration, reason string) error {
-	q := &QuorumError{Lock: m.lock, Needed: Quorum(len(m.peers)), Size: len(m.peers), Reason: reason}
+	q := &QuorumError{Lock: m.lock, Needed: Quorum(len(m.nodes)), Size: len(m.nodes), Reason: reason}
 	q.Got = m.ballot.validVotes(began + m.ballot.life - 1) // votes of earlier rounds have expired by then
-	for i := range m.peers {
-		if failure := m.peers[i].err; failure != nil {
+	for i := range m.nodes {
+		if failure := m.nodes[i].err; failure != nil {
 			q.Nodes = append(q.Nodes, failure)
 		}
 	}
@@ -106,6 +106,7 @@ func (m *lockStateMachine) withQuorumError(err error, began time.Duration, reaso
 
 // withDeprecated fills the deprecated fields.
 func (v View) withDeprecated() View {
-	v.HolderFor, v.Conflict = v.Remaining, v.Obstacle == Conflict
+	v.HolderFor = v.Remaining
+	v.Conflict = v.Obstacle == Conflict
 	return v
 }

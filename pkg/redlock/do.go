@@ -30,7 +30,10 @@ func (l *Locker) Do(ctx context.Context, lock string, work func(context.Context,
 	defer cancel(nil)
 	defer context.AfterFunc(l.ctx, func() { cancel(lease.interruption()) })()
 	lease.step(eventKeep)
-	lease.contender.query(func(time.Duration) { lease.contender.onLeaseEnd, err = cancel, lease.ended })
+	lease.contender.query(func(time.Duration) {
+		lease.contender.onLeaseEnd = cancel
+		err = lease.ended // a lease that has ended already would never call cancel
+	})
 	if err != nil {
 		return fmt.Errorf("acquire lock %q: %w", lock, err)
 	}

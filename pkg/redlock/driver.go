@@ -51,9 +51,11 @@ func (c *Contender) query(read func(now time.Duration)) {
 	}
 }
 
-// apply steps the state machine, and reports whether act has something to do.
+// apply steps the state machine, and then calls read unless it is nil. It reports whether act has
+// something to do.
 func (c *Contender) apply(e event, read func(now time.Duration)) bool {
-	l, m := c.locker, c.stateMachine
+	l := c.locker
+	m := c.stateMachine
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.lease != "" && e.lease != m.token {
@@ -64,17 +66,19 @@ func (c *Contender) apply(e event, read func(now time.Duration)) bool {
 		read(now)
 		return false
 	}
-	open := l.open
+	openBefore := l.open
 	c.advance(now, e)
 	if read != nil {
 		read(now)
 	}
-	return l.open > open || m.out.reconnect || len(c.rounds) > 0 || c.wantsTimer() || c.wantsNotices()
+	mustWrite := l.open > openBefore || m.out.reconnect
+	return mustWrite || len(c.rounds) > 0 || c.wantsTimer() || c.wantsNotices()
 }
 
 // advance steps the state machine, and stores its output for act. It needs the mutex.
 func (c *Contender) advance(now time.Duration, e event) {
-	l, m := c.locker, c.stateMachine
+	l := c.locker
+	m := c.stateMachine
 	e.kind = c.countCallers(e.kind)
 	_, _ = rand.Read(e.random[:]) // it never fails
 	m.closing = l.ctx.Err() != nil
@@ -132,7 +136,8 @@ func (c *Contender) noteLease() {
 		if c.onLeaseEnd != nil {
 			c.onLeaseEnd(m.err)
 		}
-		c.lease.ended, c.lease = m.err, nil
+		c.lease.ended = m.err
+		c.lease = nil
 	}
 }
 
@@ -215,7 +220,7 @@ func (l *Locker) write(i int) {
 		}
 		next := box.queue[0]
 		box.queue = slices.Delete(box.queue, 0, 1)
-		l.mu.Unlock()
+		l.mu.Unlock() // Send may call back at once, and the step needs the mutex
 		l.nodes[i].Send(next.request, func(r Reply, err error) {
 			next.from.step(event{kind: eventReply, sent: next.send, reply: r, err: err})
 			l.finish()
@@ -245,7 +250,8 @@ func (l *Locker) finish() {
 // wantsTimer reports whether the timer is missing, too late, or no longer needed.
 func (c *Contender) wantsTimer() bool {
 	at := c.stateMachine.wake
-	return at < c.wakesAt || at == timing.Never && c.wakesAt != timing.Never
+	needless := at == timing.Never && c.wakesAt != timing.Never
+	return at < c.wakesAt || needless
 }
 
 // setTimer sets the timer for the state machine's next step. It needs the mutex.
@@ -293,7 +299,8 @@ func (c *Contender) followNotices() {
 	if c.channel == "" {
 		return
 	}
-	l, channel := c.locker, c.channel
+	l := c.locker
+	channel := c.channel
 	var ctx context.Context
 	ctx, c.unsubscribe = context.WithCancel(l.ctx)
 	l.open += len(l.nodes)
@@ -301,12 +308,13 @@ func (c *Contender) followNotices() {
 		go func() {
 			defer l.finish()
 			node.Subscribe(ctx, channel, func(n Notice) {
-				if ctx.Err() == nil {
-					if n.Message == noticeReleased {
-						c.noticeAt.Store(int64(l.Now()))
-					}
-					c.step(event{kind: eventNotice, node: i, notice: n})
+				if ctx.Err() != nil {
+					return
 				}
+				if n.Message == noticeReleased {
+					c.noticeAt.Store(int64(l.Now()))
+				}
+				c.step(event{kind: eventNotice, node: i, notice: n})
 			})
 		}()
 	}

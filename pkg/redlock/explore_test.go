@@ -102,9 +102,9 @@ func (c *course) change(k int, what string, f func(*course, *explorer)) *course 
 	e.servers.histories, e.servers.fences = slices.Clone(e.servers.histories), maps.Clone(e.servers.fences)
 	m := &e.stateMachine
 	m.servers, m.out, m.tally = &e.servers, output{}, map[Result]uint64{}
-	m.peers, m.ballot.votes = slices.Clone(m.peers), slices.Clone(m.ballot.votes)
-	for i := range m.peers {
-		m.peers[i].releases = slices.Clone(m.peers[i].releases)
+	m.nodes, m.ballot.votes = slices.Clone(m.nodes), slices.Clone(m.ballot.votes)
+	for i := range m.nodes {
+		m.nodes[i].releases = slices.Clone(m.nodes[i].releases)
 	}
 	e.messages = slices.Clone(e.messages)
 	n.candidates = slices.Clone(c.candidates)
@@ -346,7 +346,7 @@ func (c *course) numbers() []uint64 {
 	for _, e := range c.candidates {
 		f = append(f, e.stateMachine.ballot.proposal, e.servers.fences["fence"])
 		for i := range c.nodes {
-			f = append(f, e.stateMachine.ballot.votes0(i).fence, e.stateMachine.peers[i].take.fence)
+			f = append(f, e.stateMachine.ballot.votes0(i).fence, e.stateMachine.nodes[i].take.fence)
 		}
 		for _, g := range e.messages {
 			f = append(f, g.request.Fence, g.reply.Fence)
@@ -400,14 +400,14 @@ func (c *course) column(i int, fences []uint64) string {
 	w.time(n.started - n.clock.offset + worldStart)
 	w.fence(n.fence)
 	for _, e := range c.candidates {
-		t, v, s := &e.stateMachine.peers[i].take, e.stateMachine.ballot.votes0(i), &e.servers.histories[i]
+		t, v, s := &e.stateMachine.nodes[i].take, e.stateMachine.ballot.votes0(i), &e.servers.histories[i]
 		w.flags(t.pending, t.again, t.err != nil, t.lost, v.serverID == n.serverID, s.serverID == n.serverID)
 		w.put(int(t.outcome))
 		w.token(t.refusedBy)
 		w.fence(t.fence)
 		w.fence(v.fence)
 		w.time(max(v.until, c.now), s.since)
-		for _, r := range e.stateMachine.peers[i].releases {
+		for _, r := range e.stateMachine.nodes[i].releases {
 			w.token(r.token)
 			w.flags(r.err != nil, r.take.pending, r.take.mayHold(), r.notice != "")
 			w.time(r.retryAt, r.expires)

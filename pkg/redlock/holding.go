@@ -22,9 +22,10 @@ func (m *lockStateMachine) keep(now time.Duration) {
 	}
 	r := &m.renewal
 	r.keeping = true
-	r.nextAt = m.ballot.deadline() - m.ballot.life + m.servers.opt.RenewInterval
-	for i := range m.peers {
-		if t := &m.peers[i].take; t.outcome == 0 && !t.pending {
+	quorumAskedAt := m.ballot.deadline() - m.ballot.life
+	r.nextAt = quorumAskedAt + m.servers.opt.RenewInterval
+	for i := range m.nodes {
+		if t := &m.nodes[i].take; t.outcome == noReply && !t.pending {
 			r.nextAt = now // this node has no vote yet
 		}
 	}
@@ -35,40 +36,47 @@ func (m *lockStateMachine) renew(now time.Duration) {
 	if m.state != stateHolding || m.renewal.running {
 		return
 	}
-	m.renewal.running, m.renewal.began = true, now
+	m.renewal.running = true
+	m.renewal.began = now
 	m.askAll(now)
 }
 
-// decideHolding ends or starts a renewal, or ends the lease.
+// decideHolding ends or starts a renewal, or ends the lease. It reports whether step must decide
+// again.
 func (m *lockStateMachine) decideHolding(now time.Duration) bool {
 	r := &m.renewal
-	m.due(now, m.ballot.deadline()-m.ballot.stopBudget) // the driver steps the state machine when the lease ends
+	// Without this timer, the end of a lease whose nodes are silent would go unnoticed.
+	m.wakeAt(now, m.ballot.deadline()-m.ballot.stopBudget)
+	quorumRenewed := m.ballot.deadline() >= r.began+m.ballot.life
 	switch {
-	case !m.ballot.holding(now):
+	case !m.ballot.updateHolding(now):
 		m.lose(now)
-	case r.running && m.ballot.deadline() >= r.began+m.ballot.life: // a quorum of votes is as new as this renewal
+	case r.running && quorumRenewed:
 		r.nextAt = r.began + m.servers.opt.RenewInterval
 		m.endRenewal(now, ResultWon, nil)
 		return true
 	case r.running && !m.takesPending():
+		// The renewal has failed. The next one comes sooner, so that more of them fit into the lease.
 		interval := m.servers.opt.RenewInterval
-		r.nextAt = r.began + min(interval, max(m.servers.opt.NodeTimeout, interval/4))
+		retryAfter := min(interval, max(m.servers.opt.NodeTimeout, interval/4))
+		r.nextAt = r.began + retryAfter
 		err := fmt.Errorf("renew lock %q: %w: the lease is still valid until its deadline", m.lock, ErrNoQuorum)
-		m.endRenewal(now, ResultNoQuorum, m.withQuorumError(withNodes(err, m.takeErrors()), r.began, "not renewed in time"))
+		m.endRenewal(now, ResultNoQuorum, m.withQuorumError(withNodes(err, m.voteErrors()), r.began, "not renewed in time"))
 		return true
-	case !r.running && r.keeping && m.due(now, r.nextAt):
+	case !r.running && r.keeping && m.dueElseWake(now, r.nextAt):
 		m.renew(now)
 	}
 	return false
 }
 
 func (m *lockStateMachine) endRenewal(now time.Duration, result Result, err error) {
-	m.renewal.running, m.renewal.err = false, err
+	m.renewal.running = false
+	m.renewal.err = err
 	m.out.rounds = append(m.out.rounds, Round{Renewal: true, Took: now - m.renewal.began, Result: result})
 }
 
 func (m *lockStateMachine) takesPending() bool {
-	return m.count(func(p *peer) bool { return p.take.pending }) > 0
+	return m.count(func(node *nodeView) bool { return node.take.pending }) > 0
 }
 
 // lose ends a lease that has too few votes.
@@ -83,7 +91,8 @@ func (m *lockStateMachine) lose(now time.Duration) {
 // endLease ends the lease for good (rule 9). It does not release the keys, because the workload must
 // stop first (rule 13). The keys stay until eventRelease, or until they expire.
 func (m *lockStateMachine) endLease(now time.Duration, why error) {
-	m.ballot.dead, m.err = true, fmt.Errorf("lock %q: %w: %w", m.lock, ErrLost, why)
+	m.ballot.dead = true
+	m.err = fmt.Errorf("lock %q: %w: %w", m.lock, ErrLost, why)
 	if m.renewal.running {
 		m.endRenewal(now, ResultLost, m.err)
 	}
@@ -93,7 +102,7 @@ func (m *lockStateMachine) endLease(now time.Duration, why error) {
 // holding reports whether the candidate holds the lease now. The caller must first step the state
 // machine with the same now, so that the state machine reports a lease that has just ended.
 func (m *lockStateMachine) holding(now time.Duration) bool {
-	return m.state == stateHolding && m.ballot.holding(now)
+	return m.state == stateHolding && m.ballot.updateHolding(now)
 }
 
 // remaining returns how much longer the candidate holds the lease if no renewal succeeds.

@@ -128,7 +128,7 @@ func New(nodes []Node, opt Options) (*Locker, error) {
 	return l, nil
 }
 
-// givenTimes returns the times without those that have a default.
+// givenTimes returns the times that the caller has chosen. It leaves out a 0 that means the default.
 func (o Options) givenTimes() timing.Given {
 	given := timing.Given{timing.TTL: o.TTL, timing.StopBudget: o.StopBudget, timing.Quarantine: o.Quarantine}
 	if o.RenewInterval != 0 {
@@ -142,7 +142,8 @@ func (o Options) givenTimes() timing.Given {
 
 func (o Options) withDefaults() Options {
 	times := o.givenTimes().Times()
-	o.RenewInterval, o.NodeTimeout = times.RenewInterval, times.NodeTimeout
+	o.RenewInterval = times.RenewInterval
+	o.NodeTimeout = times.NodeTimeout
 	if o.KeepFor == 0 {
 		o.KeepFor = 24 * time.Hour
 	}
@@ -163,9 +164,9 @@ func (o Options) validate(names []string) error {
 		return fmt.Errorf("KeepFor %v: must be at least 1s", o.KeepFor)
 	}
 	given := o.givenTimes()
-	if v := given.CheckUnsafe(); v != nil {
-		cause := v.Settings[0]
-		return fmt.Errorf("%s %v: want %s", cause.Field(), given.Times().Of(cause), v.Want(timing.Setting.Field))
+	if v := given.CheckAllowingUnsafe(); v != nil {
+		setting := v.Settings[0]
+		return fmt.Errorf("%s %v: want %s", setting.Field(), given.Times().Of(setting), v.Want(timing.Setting.Field))
 	}
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {

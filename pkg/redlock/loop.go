@@ -30,7 +30,8 @@ type withheld struct {
 
 // announce publishes the withheld notice, if there is one.
 func (q *queue) announce() {
-	w, now := q.withheld, q.locker.opt.Clock()
+	w := q.withheld
+	now := q.locker.opt.Clock()
 	if w.from == nil {
 		return
 	}

@@ -12,13 +12,13 @@ const (
 var mutants = []mutant{
 	{ // rule 6
 		name: "the lifetime of a vote starts with its reply", harm: notExclusive, world: "mid-round",
-		edits: []edit{{file: "peer.go",
+		edits: []edit{{file: "nodeview.go",
 			old: `m.ballot.count(e.sent.node, e.sent.at, now, e.reply)`,
 			new: `m.ballot.count(e.sent.node, now, now, e.reply)`}},
 	},
 	{ // rule 7
 		name: "a missing reply counts as a refusal", harm: lostReplies,
-		edits: []edit{{file: "peer.go",
+		edits: []edit{{file: "nodeview.go",
 			old: `	t.again = false
 	if e.err != nil {
 `,
@@ -30,14 +30,14 @@ var mutants = []mutant{
 	{ // rule 1
 		name: "a quorum of the nodes that answer", harm: notExclusive + "|has the fencing token",
 		world: "minority",
-		edits: []edit{{file: "peer.go",
+		edits: []edit{{file: "nodeview.go",
 			old: `	t.store(e.reply, e.err)
 	again := t.again
 `,
 			new: `	t.store(e.reply, e.err)
 	reachable := 0
-	for i := range m.peers {
-		if m.peers[i].take.err == nil {
+	for i := range m.nodes {
+		if m.nodes[i].take.err == nil {
 			reachable++
 		}
 	}
@@ -47,13 +47,13 @@ var mutants = []mutant{
 	},
 	{ // rule 1
 		name: "a server under two names lowers the quorum", harm: notExclusive, world: "astray",
-		edits: []edit{{file: "peer.go",
+		edits: []edit{{file: "nodeview.go",
 			old: `	t.store(e.reply, e.err)
 	again := t.again
 `,
 			new: `	t.store(e.reply, e.err)
-	servers := len(m.peers)
-	for i := range m.peers {
+	servers := len(m.nodes)
+	for i := range m.nodes {
 		if m.servers.twin(i) >= 0 {
 			servers--
 		}
@@ -90,17 +90,17 @@ var mutants = []mutant{
 		name: "a holder sets its key again at a node in quarantine without a valid vote there", harm: notExclusive,
 		world: "lost-twice",
 		edits: []edit{
-			{file: "peer.go", old: `HaveVote: now < m.ballot.votes[i].until,`, new: `HaveVote: m.ballot.wasHolding,`},
+			{file: "nodeview.go", old: `HaveVote: now < m.ballot.votes[i].until,`, new: `HaveVote: m.ballot.wasHolding,`},
 			{file: "ballot.go", old: `if r.InQuarantine && now >= v.until {`, new: `if r.InQuarantine && !b.wasHolding {`},
 		},
 	},
 	{ // rule 9
 		name: "votes that the attempt has released still count", harm: notExclusive,
-		edits: []edit{{file: "peer.go",
+		edits: []edit{{file: "nodeview.go",
 			old: `	m.ballot.count(e.sent.node, e.sent.at, now, e.reply)
 `,
 			new: `	m.ballot.count(e.sent.node, e.sent.at, now, e.reply)
-	for i := range m.peers {
+	for i := range m.nodes {
 		if m.state == stateContending && e.reply.Outcome == Held && now < m.ballot.votes[i].until {
 			m.sendRelease(now, i, &pendingRelease{token: m.token})
 		}
@@ -110,14 +110,14 @@ var mutants = []mutant{
 	{ // rule 6
 		name: "the lifetime of all votes starts with the last request", harm: notExclusive, world: "retry",
 		edits: []edit{{file: "ballot.go",
-			old: `	b.holding(now)
+			old: `	b.updateHolding(now)
 }`,
 			new: `	for j := range b.votes {
 		if w := &b.votes[j]; !b.wasHolding && w.until > 0 {
 			w.until = max(w.until, sent+b.life)
 		}
 	}
-	b.holding(now)
+	b.updateHolding(now)
 }`}},
 	},
 	{ // rule 9
@@ -127,12 +127,12 @@ var mutants = []mutant{
 	}
 	return ok`, new: `	}
 	return ok`},
-			{file: "holding.go", old: `	case !m.ballot.holding(now):
+			{file: "holding.go", old: `	case !m.ballot.updateHolding(now):
 		m.lose(now)`, new: `	case now >= m.ballot.deadline():
 		m.lose(now)`},
 			{file: "holding.go",
-				old: `	m.due(now, m.ballot.deadline()-m.ballot.stopBudget)`,
-				new: `	m.due(now, m.ballot.deadline())`},
+				old: `	m.wakeAt(now, m.ballot.deadline()-m.ballot.stopBudget)`,
+				new: `	m.wakeAt(now, m.ballot.deadline())`},
 		},
 	},
 	{ // rule 16
@@ -166,20 +166,20 @@ var mutants = []mutant{
 	{ // rule 28
 		name: "a holder ignores a second holder", harm: "stay holders",
 		world: "epilogue",
-		edits: []edit{{file: "peer.go",
+		edits: []edit{{file: "nodeview.go",
 			old: `m.checkSuspect(now, &e)`, new: ``}},
 	},
 	{ // rule 28
 		name: "late requests prove a second holder", harm: noProof,
 		world: "late",
 		edits: []edit{{file: "secondholder.go",
-			old: ` && s.askedAt >= s.since+explained`, new: ``}},
+			old: `s.askedAt >= s.since+explained`, new: `true`}},
 	},
 	{ // rule 28
 		name: "a key that stays proves a second holder", harm: noProof,
 		test: "TestOnlyAKeyThatKeepsBeingRenewedEndsALease",
 		edits: []edit{{file: "secondholder.go",
-			old: `s.expiry.renewed(r, other.TTL) && `, new: ``}},
+			old: `s.expiry.update(r, other.TTL)`, new: `true`}},
 	},
 	{ // rule 28
 		name: "a former holder keeps its connections", harm: "connection to a replaced server",

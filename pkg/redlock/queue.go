@@ -59,14 +59,16 @@ func (l *Locker) enqueue(c *Contender, left <-chan struct{}) {
 		l.queues[q.lock] = q
 	}
 	c.turn = turn{queue: q, left: left, place: q.waiting.PushBack(c), loops: l.released.precedes(q.lock, l.opt.Clock())}
-	if q.current == nil && !q.paused && q.backlog == nil {
+	idle := q.current == nil && !q.paused && q.backlog == nil
+	if idle {
 		q.resume()
 	}
 }
 
 // begin starts a caller's turn. Its requests wait in the outboxes.
 func (q *queue) begin(c *Contender) {
-	q.current, c.turn.place = c, nil
+	q.current = c
+	c.turn.place = nil
 	q.locker.admission.admitted[q] = struct{}{}
 	owed := q.withheld.from != nil
 	q.withheld = withheld{}
@@ -77,8 +79,8 @@ func (q *queue) begin(c *Contender) {
 	c.setTimer()
 }
 
-// next removes and returns the first caller that still waits, or nil.
-func (q *queue) next() *Contender {
+// popNext removes and returns the first caller that still waits, or nil.
+func (q *queue) popNext() *Contender {
 	for q.waiting.Len() > 0 && q.locker.ctx.Err() == nil {
 		c, _ := q.waiting.Remove(q.waiting.Front()).(*Contender)
 		select {
@@ -90,18 +92,27 @@ func (q *queue) next() *Contender {
 	return nil
 }
 
+// onRelease decides whether the streak goes on after the current caller's release, which then has no
+// notice. It returns the caller that continues the streak, or nil.
+func (q *queue) onRelease(now time.Duration, token string) (successor *Contender) {
+	c := q.current
+	c.turn.releasedToken = token
+	q.standbys = false // the replies to this release say it anew
+	if !q.inStreak(now) || q.locker.admission.full() {
+		return nil
+	}
+	successor = q.popNext()
+	if successor != nil || c.turn.loops {
+		q.withheld = withheld{c, token}
+	}
+	return successor
+}
+
 // post puts the requests of a caller's step into the outboxes, and ends its turn if that is due.
 func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 	var successor *Contender // the caller that continues the streak
 	if c == q.current && e.kind == eventRelease {
-		c.turn.releasedToken = e.lease
-		if q.inStreak(now) && !q.locker.admission.full() {
-			successor = q.next()
-			if successor != nil || c.turn.loops {
-				q.withheld = withheld{c, e.lease}
-			}
-		}
-		q.standbys = false
+		successor = q.onRelease(now, e.lease)
 	}
 	for i := range sends {
 		switch r := &sends[i].request; {
@@ -121,10 +132,10 @@ func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 			q.locker.admission.leave(q)
 		}
 		q.afterStep(now)
-	case c.turn.place != nil && e.kind == eventLeave:
+	case c.turn.place != nil && e.kind == eventLeave: // the caller has left before its turn
 		q.waiting.Remove(c.turn.place)
 		if q.waiting.Len() == 0 && q.backlog != nil {
-			q.resume()
+			q.resume() // takes the empty queue out of the backlog
 		}
 	}
 }
@@ -138,13 +149,15 @@ func (q *queue) inStreak(now time.Duration) bool {
 // afterStep updates the streak from the state of the current caller. When that caller is done, it
 // lets the queue move on.
 func (q *queue) afterStep(now time.Duration) {
-	switch m, released := q.current.stateMachine, q.current.turn.releasedToken; {
-	case m.state == stateWatching:
+	m := q.current.stateMachine
+	released := q.current.turn.releasedToken
+	switch {
+	case m.state == stateWatching: // the caller has to wait, which ends the streak
 		q.streakBegan = timing.Never
 	case m.state == stateHolding:
 		q.streakBegan = min(q.streakBegan, now)
 		q.obstacle = View{Obstacle: HeldByOther, Reason: "held by another caller of this Locker"}
-	case m.state != stateIdle:
+	case m.state != stateIdle: // an attempt is under way
 	case released == "": // the caller has left, or lost its lease
 		q.resume()
 	case m.releasedAtQuorum(released): // the replies say whether there are standbys
@@ -155,11 +168,12 @@ func (q *queue) afterStep(now time.Duration) {
 // afterRelease continues the streak, or ends it.
 func (q *queue) afterRelease(now time.Duration) {
 	q.locker.released = lastRelease{q.lock, now}
+	noticeWithheld := q.withheld.from != nil
 	switch {
-	case q.withheld.from != nil && q.waiting.Len() == 0:
+	case noticeWithheld && q.waiting.Len() == 0: // a caller in a loop is expected back
 		q.current = nil
 		q.resumeAfter(loopGap)
-	case q.withheld.from != nil, q.standbys && q.inStreak(now):
+	case noticeWithheld, q.standbys && q.inStreak(now):
 		q.resume()
 	case q.standbys:
 		q.pause()
@@ -174,12 +188,15 @@ func (q *queue) afterRelease(now time.Duration) {
 // and so on up to the node timeout.
 func (q *queue) pause() {
 	l := q.locker
-	q.current, q.paused, q.streakBegan = nil, true, timing.Never
+	q.current = nil
+	q.paused = true
+	q.streakBegan = timing.Never
 	q.pauses++
 	factor := q.pauses & -q.pauses // the lowest bit that is set: 1, 2, 1, 4, 1, 2, 1, 8, …
 	wait := (2*l.servers.roundTrip() + time.Millisecond) * time.Duration(factor)
 	if wait >= l.opt.NodeTimeout {
-		wait, q.pauses = l.opt.NodeTimeout, 0
+		wait = l.opt.NodeTimeout
+		q.pauses = 0
 	}
 	q.resumeAfter(wait)
 }
@@ -187,8 +204,10 @@ func (q *queue) pause() {
 // resume begins the next turn, or drops the empty queue. While there are standbys, the queue stays
 // for a moment, so that a caller in a loop continues its streak.
 func (q *queue) resume() {
-	keep := q.standbys && (q.current != nil || q.paused)
-	q.current, q.paused = nil, false
+	turnOrPauseEnds := q.current != nil || q.paused
+	keep := q.standbys && turnOrPauseEnds
+	q.current = nil
+	q.paused = false
 	q.resumes++
 	a := &q.locker.admission
 	if q.backlog != nil {
@@ -200,7 +219,7 @@ func (q *queue) resume() {
 		q.announce()
 		return
 	}
-	if c := q.next(); c != nil {
+	if c := q.popNext(); c != nil {
 		q.begin(c)
 		return
 	}
@@ -214,7 +233,8 @@ func (q *queue) resume() {
 
 // resumeAfter calls resume after a time, unless the queue resumes before.
 func (q *queue) resumeAfter(wait time.Duration) {
-	l, resumes := q.locker, q.resumes
+	l := q.locker
+	resumes := q.resumes
 	if q.timer != nil {
 		q.timer.Stop() // it would only wake a thread
 	}
@@ -234,7 +254,11 @@ func (q *queue) view(now time.Duration) View {
 		return q.locker.admission.view(now)
 	}
 	c := q.current
-	if c != nil && (c.stateMachine.listening || q.obstacle == View{}) {
+	if c == nil {
+		return q.obstacle
+	}
+	attemptFailed := c.stateMachine.listening
+	if attemptFailed || q.obstacle == (View{}) {
 		q.obstacle = c.stateMachine.whyWaiting(now)
 	}
 	return q.obstacle

@@ -20,14 +20,16 @@ func (m *lockStateMachine) view(now time.Duration) View {
 		v.Reason = why.Error()
 	}
 	if owner != "" && obstacle != KeyNeverExpires {
-		v.Holder, v.Remaining = ownerName(owner), until-now
+		v.Holder = ownerName(owner)
+		v.Remaining = until - now
 	}
 	return v
 }
 
-// nodes describes each node, in the configured order.
-func (m *lockStateMachine) nodes(now time.Duration) []NodeStatus {
-	nodes, holding := m.servers.status(now), m.holding(now)
+// nodeStatuses describes each node, in the configured order.
+func (m *lockStateMachine) nodeStatuses(now time.Duration) []NodeStatus {
+	nodes := m.servers.status(now)
+	holding := m.holding(now)
 	for i := range nodes {
 		nodes[i].Voted = holding && m.ballot.isValid(i, now)
 	}
@@ -42,12 +44,12 @@ func (m *lockStateMachine) currentHolder(now time.Duration) (token string, until
 		return h.token, h.until()
 	}
 	owner, nodes := m.topOwner()
-	for i := range m.peers {
-		if p := &m.peers[i]; p.owner == owner {
-			until = max(until, p.expires)
+	for i := range m.nodes {
+		if node := &m.nodes[i]; node.owner == owner {
+			until = max(until, node.expires)
 		}
 	}
-	if nodes < Quorum(len(m.peers)) || now >= until {
+	if nodes < Quorum(len(m.nodes)) || now >= until {
 		return "", 0
 	}
 	return owner, until
@@ -56,33 +58,34 @@ func (m *lockStateMachine) currentHolder(now time.Duration) (token string, until
 // obstacle returns why this candidate cannot acquire the lease. The error also contains the errors
 // of the nodes that prevent it.
 func (m *lockStateMachine) obstacle(now time.Duration, owner string) (Obstacle, error) {
-	answered, inQuarantine, stuck, twins := 0, 0, 0, 0
+	var answered, inQuarantine, stuck, twins int // numbers of nodes; twinError says what a twin is
 	var left time.Duration
 	var failures []error
-	for i := range m.peers {
-		p := &m.peers[i]
-		if p.neverExpires {
+	for i := range m.nodes {
+		node := &m.nodes[i]
+		if node.neverExpires {
 			stuck++
 		}
 		switch twin := m.twinError(i); {
-		case p.conflict != "" && now < p.freeAt:
-			return Conflict, errors.New(p.conflict)
-		case p.err != nil:
-			failures = append(failures, p.err)
+		case node.settingsConflict != "" && now < node.freeAt:
+			return Conflict, errors.New(node.settingsConflict)
+		case node.err != nil:
+			failures = append(failures, node.err)
 			continue
 		case twin != nil:
 			twins++
 			failures = append(failures, twin)
 			continue
-		case p.seen:
+		case node.seen:
 			answered++
 		}
-		if p.quarantined(now) {
+		if node.quarantined(now) {
 			inQuarantine++
-			left = max(left, p.freeAt-now)
+			left = max(left, node.freeAt-now)
 		}
 	}
-	q, n := Quorum(len(m.peers)), len(m.peers)
+	q := Quorum(len(m.nodes))
+	n := len(m.nodes)
 	switch {
 	case n-stuck < q:
 		return KeyNeverExpires, fmt.Errorf("the lease is not available: key %q never expires on %d of %d nodes: "+
@@ -102,7 +105,7 @@ func (m *lockStateMachine) obstacle(now time.Duration, owner string) (Obstacle, 
 // twinError returns an error if node i has answered, but adds no vote: an earlier node that has
 // answered is the same server (rule 1).
 func (m *lockStateMachine) twinError(i int) error {
-	answered := func(i int) bool { return m.peers[i].seen && m.peers[i].err == nil }
+	answered := func(i int) bool { return m.nodes[i].seen && m.nodes[i].err == nil }
 	id := m.servers.histories[i].serverID
 	if id == "" || !answered(i) {
 		return nil
@@ -121,8 +124,8 @@ func (m *lockStateMachine) twinError(i int) error {
 // infoAdvice returns advice for the end of a reason if a node in quarantine refuses INFO. Such a
 // node may have been up for long, but cannot prove it.
 func (m *lockStateMachine) infoAdvice(now time.Duration) string {
-	for i := range m.peers {
-		if m.peers[i].quarantined(now) && m.servers.histories[i].noInfo {
+	for i := range m.nodes {
+		if m.nodes[i].quarantined(now) && m.servers.histories[i].noInfo {
 			return fmt.Sprintf(": node %s refuses INFO, so each new connection begins a quarantine: "+
 				"allow the Redis user to run INFO (+info)", m.servers.names[i])
 		}
@@ -137,9 +140,9 @@ func (m *lockStateMachine) whyNot(now time.Duration, reason string) error {
 	}
 	obstacle, why := m.obstacle(now, "")
 	switch obstacle {
-	case NoQuorum:
+	case NoQuorum: // why already wraps ErrNoQuorum
 	case NoObstacle:
-		why = withNodes(fmt.Errorf("%w: %s", ErrNoQuorum, reason), m.takeErrors())
+		why = withNodes(fmt.Errorf("%w: %s", ErrNoQuorum, reason), m.voteErrors())
 	default:
 		reason = why.Error()
 		why = fmt.Errorf("%w: %w", ErrNoQuorum, why)
@@ -150,13 +153,15 @@ func (m *lockStateMachine) whyNot(now time.Duration, reason string) error {
 // whyWaiting describes the lock for a WaitError. The last replies may show no obstacle although each
 // attempt fails: a server that is out of memory still answers probes. The last attempt then says why.
 func (m *lockStateMachine) whyWaiting(now time.Duration) View {
-	v, last := m.view(now), &m.standby.lastFailure
+	v := m.view(now)
+	last := &m.standby.lastFailure
 	switch {
 	case v.Obstacle != NoObstacle:
-	case last.result == "":
+	case last.result == "": // no attempt has failed yet
 		return v
 	case last.result == ResultHeld:
-		v.Obstacle, v.Reason = HeldByOther, "held by another candidate at the last attempt"
+		v.Obstacle = HeldByOther
+		v.Reason = "held by another candidate at the last attempt"
 	default:
 		v.Obstacle = NoQuorum
 		v.Reason = withNodes(errors.New("the last attempt got no quorum: "+last.why), last.errs).Error()
@@ -174,8 +179,8 @@ func (m *lockStateMachine) advice(obstacle Obstacle) string {
 	}
 	if obstacle == NoQuorum || obstacle == NoObstacle {
 		failures := slices.Clone(m.standby.lastFailure.errs)
-		for i := range m.peers {
-			failures = append(failures, m.peers[i].err)
+		for i := range m.nodes {
+			failures = append(failures, m.nodes[i].err)
 		}
 		for _, err := range failures {
 			switch node, ok := errors.AsType[*NodeError](err); {
@@ -192,10 +197,11 @@ func (m *lockStateMachine) advice(obstacle Obstacle) string {
 	return strings.Join(append([]string{""}, slices.Compact(options)...), "; ")
 }
 
-func (m *lockStateMachine) takeErrors() []error {
+// voteErrors returns why nodes have failed the last takes of the current token.
+func (m *lockStateMachine) voteErrors() []error {
 	var errs []error
-	for i := range m.peers {
-		if err := m.peers[i].take.err; err != nil {
+	for i := range m.nodes {
+		if err := m.nodes[i].take.err; err != nil {
 			errs = append(errs, err)
 		}
 	}

@@ -27,7 +27,7 @@ type pendingRelease struct {
 // (rule 14).
 func (m *lockStateMachine) releaseLease(now time.Duration) {
 	if m.state == stateHolding {
-		if m.ballot.holding(now) {
+		if m.ballot.updateHolding(now) {
 			m.err = fmt.Errorf("lock %q: %w: it was released", m.lock, ErrLost)
 			m.become(stateIdle, causeReleased)
 		} else {
@@ -35,7 +35,7 @@ func (m *lockStateMachine) releaseLease(now time.Duration) {
 		}
 	}
 	switch {
-	case m.state != stateIdle, m.token == "":
+	case m.state != stateIdle, m.token == "": // there is no lease to release
 	case m.secondHolder() != nil: // it must get these nodes, or a standby becomes the next second holder
 		m.releaseToken(now, "")
 	default:
@@ -50,28 +50,31 @@ func (m *lockStateMachine) releaseLease(now time.Duration) {
 // waits for the reply to the take: the node usually refuses, and then there is nothing to release.
 func (m *lockStateMachine) releaseToken(now time.Duration, notice string) {
 	m.ballot.dead = true
-	for i := range m.peers {
-		p := &m.peers[i]
-		if !p.take.pending && !p.take.mayHold() {
+	for i := range m.nodes {
+		node := &m.nodes[i]
+		if !node.take.pending && !node.take.mayHold() {
 			continue
 		}
 		r := pendingRelease{
-			token: m.token, notice: notice, take: p.take, retryAt: timing.Never,
+			token: m.token, notice: notice, take: node.take, retryAt: timing.Never,
 			expires: now + m.servers.opt.TTL + m.servers.opt.NodeTimeout,
 		}
 		if notice != "" || !r.take.pending {
 			m.sendRelease(now, i, &r)
 		}
-		p.releases = append(p.releases, r)
+		node.releases = append(node.releases, r)
 	}
 	m.forgetToken()
 }
 
 // forgetToken clears the current token and the replies to it.
 func (m *lockStateMachine) forgetToken() {
-	m.token, m.record, m.ballot.dead = "", "", true
-	for i := range m.peers {
-		m.peers[i].take, m.peers[i].suspect = take{}, suspect{}
+	m.token = ""
+	m.record = ""
+	m.ballot.dead = true
+	for i := range m.nodes {
+		m.nodes[i].take = take{}
+		m.nodes[i].suspect = suspect{}
 	}
 }
 
@@ -83,16 +86,16 @@ func (m *lockStateMachine) sendRelease(now time.Duration, i int, r *pendingRelea
 // onOldTakeReply handles the reply to a take of an old token. If the node does not hold the token,
 // no release is sent or repeated: with short locks, they would pile up for a node that is down.
 func (m *lockStateMachine) onOldTakeReply(now time.Duration, e event) {
-	p := &m.peers[e.sent.node]
-	k := p.releaseOf(e.sent.request.Token)
-	if k < 0 || !p.releases[k].take.pending {
+	node := &m.nodes[e.sent.node]
+	k := node.releaseOf(e.sent.request.Token)
+	if k < 0 || !node.releases[k].take.pending {
 		return
 	}
-	r := &p.releases[k]
+	r := &node.releases[k]
 	r.take.store(e.reply, e.err)
 	switch {
 	case !r.take.mayHold():
-		p.releases = slices.Delete(p.releases, k, k+1)
+		node.releases = slices.Delete(node.releases, k, k+1)
 	case r.notice == "":
 		m.sendRelease(now, e.sent.node, r)
 	}
@@ -100,14 +103,14 @@ func (m *lockStateMachine) onOldTakeReply(now time.Duration, e event) {
 
 // onReleaseReply handles the reply to a release. A release of an absent key is a success (rule 14).
 func (m *lockStateMachine) onReleaseReply(now time.Duration, e event) {
-	p := &m.peers[e.sent.node]
-	k := p.releaseOf(e.sent.request.Token)
+	node := &m.nodes[e.sent.node]
+	k := node.releaseOf(e.sent.request.Token)
 	if k < 0 {
 		return
 	}
-	r := &p.releases[k]
+	r := &node.releases[k]
 	if e.err == nil || now >= r.expires {
-		p.releases = slices.Delete(p.releases, k, k+1)
+		node.releases = slices.Delete(node.releases, k, k+1)
 		return
 	}
 	wait := m.servers.opt.NodeTimeout
@@ -116,14 +119,15 @@ func (m *lockStateMachine) onReleaseReply(now time.Duration, e event) {
 		r.retries++
 	}
 	// The random part prevents that many candidates repeat their releases at the same time.
-	r.err, r.retryAt = e.err, now+wait+m.randomWait(wait/2)
+	r.err = e.err
+	r.retryAt = now + wait + m.randomWait(wait/2)
 }
 
 // repeatReleases sends the releases that are due again.
 func (m *lockStateMachine) repeatReleases(now time.Duration) {
-	for i := range m.peers {
-		for k := range m.peers[i].releases {
-			if r := &m.peers[i].releases[k]; m.due(now, r.retryAt) {
+	for i := range m.nodes {
+		for k := range m.nodes[i].releases {
+			if r := &m.nodes[i].releases[k]; m.dueElseWake(now, r.retryAt) {
 				m.sendRelease(now, i, r)
 			}
 		}
@@ -131,33 +135,33 @@ func (m *lockStateMachine) repeatReleases(now time.Duration) {
 }
 
 // releaseOf returns the index of a token's release, or -1.
-func (p *peer) releaseOf(token string) int {
-	return slices.IndexFunc(p.releases, func(r pendingRelease) bool { return r.token == token })
+func (node *nodeView) releaseOf(token string) int {
+	return slices.IndexFunc(node.releases, func(r pendingRelease) bool { return r.token == token })
 }
 
 // releasedAtQuorum reports whether a quorum no longer has a released token, or whether each node
 // has answered or failed.
 func (m *lockStateMachine) releasedAtQuorum(token string) bool {
 	done, _ := m.releaseDone(token)
-	return done || m.count(func(p *peer) bool { return p.releaseOf(token) < 0 }) >= Quorum(len(m.peers))
+	return done || m.count(func(node *nodeView) bool { return node.releaseOf(token) < 0 }) >= Quorum(len(m.nodes))
 }
 
 // releaseDone reports whether each node has answered the release of a token, or failed. It returns
 // an error if fewer than a quorum of nodes deleted the key.
 func (m *lockStateMachine) releaseDone(token string) (done bool, err error) {
 	var failures []error
-	for i := range m.peers {
-		p := &m.peers[i]
-		k := p.releaseOf(token)
+	for i := range m.nodes {
+		node := &m.nodes[i]
+		k := node.releaseOf(token)
 		switch {
-		case k < 0:
-		case p.releases[k].err == nil:
+		case k < 0: // the node has answered, or never had the token
+		case node.releases[k].err == nil: // the first release is still under way
 			return false, nil
 		default:
-			failures = append(failures, p.releases[k].err)
+			failures = append(failures, node.releases[k].err)
 		}
 	}
-	if len(m.peers)-len(failures) >= Quorum(len(m.peers)) {
+	if len(m.nodes)-len(failures) >= Quorum(len(m.nodes)) {
 		return true, nil
 	}
 	err = fmt.Errorf("release lock %q: too few nodes answered: the lease stays until it expires", m.lock)

@@ -30,7 +30,9 @@ func (e *RanError) Error() string {
 // quorum does. Call it before Release: then no candidate begins the run again. The error says that
 // no quorum has confirmed the record in time, so another candidate may repeat the run.
 func (le *Lease) RecordRun(ctx context.Context) error {
-	c, opt, recorded := le.contender, &le.contender.locker.opt, false
+	c := le.contender
+	opt := &le.contender.locker.opt
+	recorded := false
 	if opt.RunID == "" {
 		return fmt.Errorf("lock %q: no run to record: set Options.RunID", le.Lock())
 	}
@@ -43,10 +45,10 @@ func (le *Lease) RecordRun(ctx context.Context) error {
 	switch {
 	case recorded:
 		return nil
-	case err == nil:
+	case err == nil: // the lease has ended first
 		err = le.ended
 	default:
-		c.query(func(time.Duration) { err = withNodes(err, c.stateMachine.takeErrors()) })
+		c.query(func(time.Duration) { err = withNodes(err, c.stateMachine.voteErrors()) })
 	}
 	return fmt.Errorf("run %s not recorded at a quorum: %w", opt.RunID, err)
 }
@@ -58,8 +60,10 @@ func (m *lockStateMachine) recordRun(now time.Duration, record string) {
 		return
 	}
 	m.record = record
-	m.renewal.running, m.renewal.began = true, now // repeated soon if too few nodes answer
-	for i := range m.peers {
+	// As a renewal, the round is repeated soon if too few nodes answer.
+	m.renewal.running = true
+	m.renewal.began = now
+	for i := range m.nodes {
 		m.askAgain(now, i)
 	}
 }
@@ -70,17 +74,17 @@ func (m *lockStateMachine) recordRun(now time.Duration, record string) {
 func (m *lockStateMachine) recorded(now time.Duration) bool {
 	confirmed := 0
 	for i := range m.ballot.votes {
-		if m.ballot.isValid(i, now) && m.peers[i].record == m.record {
+		if m.ballot.isValid(i, now) && m.nodes[i].record == m.record {
 			confirmed++
 		}
 	}
 	return m.record != "" && confirmed >= m.ballot.quorum
 }
 
-// ran returns an error if a node knows that the run has succeeded.
-func (m *lockStateMachine) ran() error {
-	for i := range m.peers {
-		if r := m.peers[i].record; r != "" {
+// ranError returns an error if a node knows that the run has succeeded.
+func (m *lockStateMachine) ranError() error {
+	for i := range m.nodes {
+		if r := m.nodes[i].record; r != "" {
 			return &RanError{Lock: m.lock, RunID: m.servers.opt.RunID, Record: r}
 		}
 	}

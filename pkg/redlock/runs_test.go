@@ -14,7 +14,7 @@ func (p *place) schedule() {
 	if !p.sim.set.runs {
 		return
 	}
-	if p.ranOnce || p.stateMachine.ran() != nil {
+	if p.ranOnce || p.stateMachine.ranError() != nil {
 		p.kill()
 		p.start()
 		p.ranOnce = false

@@ -20,11 +20,13 @@ const provingRenewals = 2
 // or steps back.
 type keyExpiry time.Duration
 
-// renewed stores the expiry in a reply, and reports whether the key's owner has moved it forward.
-func (k *keyExpiry) renewed(r Reply, ttl time.Duration) bool {
+// update stores the expiry in a reply, and reports whether the key's owner has moved it forward.
+func (k *keyExpiry) update(r Reply, ttl time.Duration) (renewed bool) {
 	expiry := time.Duration(r.Time)*time.Microsecond + r.PTTL
-	moved, noise := expiry-time.Duration(*k), timing.Drift(ttl) // a node reads the two times one after the other
-	if r.PTTL == NoExpiry || r.PTTL > ttl+noise || moved.Abs() <= noise {
+	moved := expiry - time.Duration(*k)
+	noise := timing.Drift(ttl) // a node reads the two times one after the other
+	outlastsAnyTake := r.PTTL == NoExpiry || r.PTTL > ttl+noise
+	if outlastsAnyTake || moved.Abs() <= noise {
 		return false
 	}
 	*k = keyExpiry(expiry)
@@ -42,7 +44,8 @@ type suspect struct {
 
 // checkSuspect ends the lease if a reply completes the proof of a second holder.
 func (m *lockStateMachine) checkSuspect(now time.Duration, e *event) {
-	s, r := &m.peers[e.sent.node].suspect, e.reply
+	s := &m.nodes[e.sent.node].suspect
+	r := e.reply
 	if s.token != r.Owner {
 		*s = suspect{token: r.Owner, since: now}
 	}
@@ -54,12 +57,14 @@ func (m *lockStateMachine) checkSuspect(now time.Duration, e *event) {
 		return // another Redlock client may extend its keys without a quorum
 	}
 	// An earlier holder sent its last take before this term began, and an attempt is much shorter
-	// than a TTL.
+	// than a TTL. So for this long, a late request explains a renewal.
 	explained := max(other.TTL, m.servers.opt.TTL)
 	if r.Fence < m.ballot.proposal {
 		explained += explained / 2 // the other holder should end first, because storage rejects its fencing token
 	}
-	if s.expiry.renewed(r, other.TTL) && s.askedAt >= s.since+explained {
+	renewed := s.expiry.update(r, other.TTL)
+	afterLateRequests := s.askedAt >= s.since+explained
+	if renewed && afterLateRequests {
 		s.renewals++
 	}
 	s.askedAt = e.sent.at
@@ -103,7 +108,7 @@ func (h *secondHolder) observe(now time.Duration, i int, r Reply) {
 	case r.Outcome == Absent && r.InQuarantine: // the node may have lost the key, which its owner then sets again
 	case r.Owner != h.token:
 		*k = renewedKey{}
-	case k.expiry.renewed(r, h.ttl):
+	case k.expiry.update(r, h.ttl):
 		k.until = now + r.PTTL + time.Millisecond
 	}
 }

@@ -22,16 +22,20 @@ type nodeClock struct {
 // whether the clock stopped, or jumped by more than the allowance. A late reply only makes the
 // result less precise, and does not look like a jump.
 func (c *nodeClock) observe(t, sent, received, allowance time.Duration) (stepped bool) {
-	lo, hi := t-received, t-sent
+	lo := t - received
+	hi := t - sent
 	if !c.known {
 		*c = nodeClock{known: true, lo: lo, hi: hi, at: received}
 		return false
 	}
-	slack := max(received-c.at, 0) / clockRate
-	oldLo, oldHi := c.lo-slack, c.hi+slack
+	slack := max(received-c.at, 0) / clockRate // how far the clocks may have drifted since then
+	oldLo := c.lo - slack
+	oldHi := c.hi + slack
 	stepped = lo > oldHi+allowance || hi < oldLo-allowance
-	if l, h := max(lo, oldLo), min(hi, oldHi); !stepped && l <= h {
-		lo, hi = l, h
+	overlap := max(lo, oldLo) <= min(hi, oldHi)
+	if overlap && !stepped { // both ranges hold, so the difference is in their common part
+		lo = max(lo, oldLo)
+		hi = min(hi, oldHi)
 	}
 	*c = nodeClock{known: true, lo: lo, hi: hi, at: received}
 	return stepped
@@ -73,13 +77,16 @@ func (h *serverHistory) answer(sent, now, allowance time.Duration, r Reply) {
 		if r.Uptime > time.Second {
 			h.since = min(h.since, sent-(r.Uptime-time.Second))
 		}
-	case stepped:
+	case stepped: // keys may have expired early, so a new quarantine begins (rule 4)
 		h.since = now
 	case r.ServerID != h.serverID:
 		h.since = now - r.KnownFor
 	}
 	h.noInfo = r.NoInfo
-	h.serverID, h.latency, h.lastErr, h.ineligible = r.ServerID, now-sent, nil, ""
+	h.serverID = r.ServerID
+	h.latency = now - sent
+	h.lastErr = nil
+	h.ineligible = ""
 	if r.Outcome == Held && r.PTTL == NoExpiry {
 		h.count(KindNoExpiry)
 	}
@@ -107,7 +114,8 @@ func (h *serverHistory) fail(err error) {
 
 // mature reports whether the quarantine of the server is over (rule 2).
 func (h *serverHistory) mature(now, quarantine time.Duration) bool {
-	return quarantine == 0 || h.clock.known && now-h.since >= quarantine
+	upLongEnough := h.clock.known && now-h.since >= quarantine
+	return quarantine == 0 || upLongEnough
 }
 
 // matureIn returns how long the quarantine of the server still lasts.

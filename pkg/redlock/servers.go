@@ -42,7 +42,8 @@ func (s *servers) order(key string) []int {
 	rank := make([][sha256.Size]byte, len(s.names))
 	order := make([]int, len(s.names))
 	for i, name := range s.names {
-		rank[i], order[i] = sha256.Sum256([]byte(key+"\n"+name)), i
+		rank[i] = sha256.Sum256([]byte(key + "\n" + name))
+		order[i] = i
 	}
 	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(rank[a][:], rank[b][:]) })
 	return order
@@ -140,10 +141,10 @@ func nth(n int, times []time.Duration, none time.Duration) time.Duration {
 	return times[n-1]
 }
 
-// conflict returns why this candidate must not contend with the owner of a token. The owner may
+// settingsConflict returns why this candidate must not contend with a token's owner. The owner may
 // have a TTL that is longer than this candidate's quarantine (rule 3), or another number of nodes
-// (rule 20). conflict returns an empty string if the settings are safe together.
-func (s *servers) conflict(token string) string {
+// (rule 20). It returns an empty string if the settings are safe together.
+func (s *servers) settingsConflict(token string) string {
 	info, ok := ParseToken(token)
 	switch {
 	case !ok:
@@ -184,7 +185,9 @@ func (s *servers) twin(i int) int {
 func (s *servers) sinceQuorum(now time.Duration) time.Duration {
 	ages := make([]time.Duration, 0, len(s.names))
 	for i := range s.histories {
-		if h := &s.histories[i]; h.clock.known && h.ineligible == "" && s.twin(i) < 0 {
+		h := &s.histories[i]
+		eligible := h.ineligible == "" && s.twin(i) < 0
+		if h.clock.known && eligible {
 			ages = append(ages, now-h.clock.at)
 		}
 	}

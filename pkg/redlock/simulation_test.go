@@ -406,7 +406,7 @@ func (s *simulation) checkRequests() error {
 
 // conflicts reports whether the settings of another candidate keep this one from contending.
 func (p *place) conflicts() bool {
-	return slices.ContainsFunc(p.stateMachine.peers, func(q peer) bool { return q.conflict != "" })
+	return slices.ContainsFunc(p.stateMachine.nodes, func(q nodeView) bool { return q.settingsConflict != "" })
 }
 
 // checkEnd shuts down all candidates, and checks that no node still has a key.

@@ -24,7 +24,7 @@ import (
 //	secondholder.go  the proof that another candidate holds the lock too
 //	releases.go      deleting old tokens on the nodes
 //	run.go           scheduled work that must succeed only once
-//	peer.go          one node: its last replies, and the requests to it
+//	nodeview.go      one node: its last replies, and the requests to it
 //	ballot.go        the votes for one token
 //	reasons.go       who holds the lock, and why this candidate does not
 //
@@ -42,9 +42,9 @@ type lockStateMachine struct {
 	once     bool          // TryAcquire: the state machine does not wait for a holder
 	delay    time.Duration // how much later a lower priority makes this candidate contend
 	priority int
-	limit    int    // of the priority
-	yielding bool   // this candidate contends after those of every priority
-	peers    []peer // by node
+	limit    int        // of the priority
+	yielding bool       // this candidate contends after those of every priority
+	nodes    []nodeView // in the order of the Locker's nodes
 	// listening says that the driver must subscribe to release notices. A first attempt that succeeds
 	// needs no subscription.
 	listening bool
@@ -215,7 +215,7 @@ type output struct {
 func newLockStateMachine(s *servers, lock string, keys Keys) *lockStateMachine {
 	return &lockStateMachine{
 		servers: s, lock: lock, keys: keys, wake: timing.Never,
-		peers: make([]peer, len(s.names)), tally: map[Result]uint64{},
+		nodes: make([]nodeView, len(s.names)), tally: map[Result]uint64{},
 		out: output{sends: make([]send, 0, len(s.names))},
 	}
 }
@@ -236,9 +236,11 @@ func (m *lockStateMachine) step(now time.Duration, e event) output {
 	default:
 		m.onCommand(now, e)
 	}
-	m.renewal.keeping = m.renewal.keeping && !m.closing
+	if m.closing {
+		m.renewal.keeping = false
+	}
 	for again := true; again; {
-		m.wake = timing.Never
+		m.wake = timing.Never // only the timers of the last decision count
 		again = m.decide(now)
 	}
 	if m.closing {
@@ -284,7 +286,7 @@ func (m *lockStateMachine) onCommand(now time.Duration, e event) {
 // decide does what is due now in the current state. It reports whether the caller must call it
 // again.
 func (m *lockStateMachine) decide(now time.Duration) bool {
-	if err := m.ran(); err != nil {
+	if err := m.ranError(); err != nil {
 		m.stopContending(now, causeRan, err)
 	}
 	switch m.state {
@@ -301,11 +303,16 @@ func (m *lockStateMachine) decide(now time.Duration) bool {
 	return false
 }
 
-// due reports whether a time has come. If it has not, the driver steps the state machine then.
-func (m *lockStateMachine) due(now, at time.Duration) bool {
+// wakeAt makes the driver step the state machine at a time, unless that has passed.
+func (m *lockStateMachine) wakeAt(now, at time.Duration) {
 	if now < at {
 		m.wake = min(m.wake, at)
 	}
+}
+
+// dueElseWake reports whether a time has come. If not, the driver steps the state machine then.
+func (m *lockStateMachine) dueElseWake(now, at time.Duration) bool {
+	m.wakeAt(now, at)
 	return now >= at
 }
 
@@ -317,12 +324,20 @@ func (m *lockStateMachine) become(to state, why cause) {
 	if !slices.Contains(transitions, change) {
 		m.err = fmt.Errorf("lock %q: %w: bug: undefined transition from %v to %v: %s: report it",
 			m.lock, ErrLost, m.state, to, why)
-		m.ballot.dead, to = true, stateIdle
+		m.ballot.dead = true
+		to = stateIdle
 	}
 	m.state = to
-	m.listening = to == stateWatching && !m.once || m.listening && to != stateIdle && to != stateHolding
+	// A standby stays subscribed during its attempts: a notice shows that a refusal is outdated.
+	switch {
+	case to == stateIdle, to == stateHolding:
+		m.listening = false
+	case to == stateWatching && !m.once:
+		m.listening = true
+	}
 	if m.listening && m.order == nil {
-		m.order, m.ownChannel = m.servers.order(m.keys.Lock), m.keys.NoticeChannel(m.servers.noticeChannel(m.keys.Lock))
+		m.order = m.servers.order(m.keys.Lock)
+		m.ownChannel = m.keys.NoticeChannel(m.servers.noticeChannel(m.keys.Lock))
 	}
 }
 
@@ -341,6 +356,8 @@ func (m *lockStateMachine) randomWait(limit time.Duration) time.Duration {
 
 // rank sets the delay that follows from a priority and its limit.
 func (m *lockStateMachine) rank(priority, limit int) {
-	m.priority, m.limit = priority, limit
-	m.delay = m.servers.opt.TTL * time.Duration(-min(priority, limit, 0)) / 400
+	m.priority = priority
+	m.limit = limit
+	stepsBelowZero := -min(priority, limit, 0)
+	m.delay = m.servers.opt.TTL * time.Duration(stepsBelowZero) / 400
 }

@@ -50,7 +50,8 @@ func (l *Locker) connecting() (attempts []<-chan struct{}) {
 
 // fanIn returns a channel that receives one value for each channel that closes before stop.
 func fanIn(channels []<-chan struct{}) (closed <-chan struct{}, stop func()) {
-	out, stopped := make(chan struct{}, len(channels)), make(chan struct{})
+	out := make(chan struct{}, len(channels))
+	stopped := make(chan struct{})
 	for _, c := range channels {
 		go func() {
 			select {

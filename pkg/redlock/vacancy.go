@@ -18,10 +18,11 @@ type vacancy struct {
 func (m *lockStateMachine) followVacancy(now time.Duration) {
 	s := &m.standby
 	if s.vacancy.open && m.hasSuccessor() {
-		s.released, s.releasedBy, s.notifiedLate = false, "", false
+		s.forgetRelease() // otherwise the old notice would still make the lock look available
 	}
+	contendsAtOnce := m.lateBy() == 0
 	switch {
-	case m.lateBy() == 0, !m.due(now, m.availableAt()):
+	case contendsAtOnce, !m.dueElseWake(now, m.availableAt()):
 		s.vacancy = vacancy{}
 	case !s.vacancy.open:
 		s.vacancy = vacancy{open: true, since: now}
@@ -32,15 +33,16 @@ func (m *lockStateMachine) followVacancy(now time.Duration) {
 func (m *lockStateMachine) hasSuccessor() bool {
 	s := &m.standby
 	owner, _ := m.topOwner()
-	shows := func(p *peer) bool { return p.owner == owner && p.ownerSince > s.vacancy.since }
-	return owner != "" && owner != s.releasedBy && m.count(shows) >= Quorum(len(m.peers))
+	shows := func(node *nodeView) bool { return node.owner == owner && node.ownerSince > s.vacancy.since }
+	return owner != "" && owner != s.releasedBy && m.count(shows) >= Quorum(len(m.nodes))
 }
 
 // probeVacancyAt returns when the standby must ask a node for the new holder.
-func (m *lockStateMachine) probeVacancyAt(p *peer) time.Duration {
-	opt, v := &m.servers.opt, m.standby.vacancy
-	if !v.open || p.probing || p.err != nil {
+func (m *lockStateMachine) probeVacancyAt(node *nodeView) time.Duration {
+	opt := &m.servers.opt
+	v := m.standby.vacancy
+	if !v.open || node.probing || node.err != nil {
 		return timing.Never
 	}
-	return max(p.heardAt, v.since) + opt.TTL/50
+	return max(node.heardAt, v.since) + opt.TTL/50
 }

@@ -22,6 +22,13 @@ type standby struct {
 	lastFailure failure
 }
 
+// forgetRelease drops the last release notice, which an attempt has used or a new term has outdated.
+func (s *standby) forgetRelease() {
+	s.released = false
+	s.releasedBy = ""
+	s.notifiedLate = false
+}
+
 // failure says why an attempt withdrew. Only messages use it.
 type failure struct {
 	result Result // empty if no attempt has withdrawn
@@ -35,11 +42,15 @@ func (m *lockStateMachine) start(now time.Duration, once bool) {
 		return
 	}
 	m.forgetToken() // a lost lease that was not released expires
-	m.once, m.callBegan, m.err, m.standby = once, now, m.ran(), standby{}
+	m.once = once
+	m.callBegan = now
+	m.err = m.ranError()
+	m.standby = standby{}
 	if m.err != nil {
 		return
 	}
-	if !once && (m.lateBy() > 0 || m.conflictEnds() > now) {
+	mustWait := m.lateBy() > 0 || m.conflictEnds() > now
+	if mustWait && !once {
 		m.become(stateWatching, causeMustWait)
 		return
 	}
@@ -63,9 +74,9 @@ func (m *lockStateMachine) stopContending(now time.Duration, why cause, err erro
 // and 20).
 func (m *lockStateMachine) conflictEnds() time.Duration {
 	var at time.Duration
-	for i := range m.peers {
-		if p := &m.peers[i]; p.conflict != "" {
-			at = max(at, p.freeAt)
+	for i := range m.nodes {
+		if node := &m.nodes[i]; node.settingsConflict != "" {
+			at = max(at, node.freeAt)
 		}
 	}
 	return at
@@ -74,16 +85,21 @@ func (m *lockStateMachine) conflictEnds() time.Duration {
 // decideWatching contends when the lock may be available, and probes the nodes whose replies are
 // old.
 func (m *lockStateMachine) decideWatching(now time.Duration) bool {
-	if m.once { // after a tie
-		return m.due(now, m.standby.backoff) && m.contend(now, causeFree)
+	if m.once { // TryAcquire is in this state only between a tie and its next attempt
+		if !m.dueElseWake(now, m.standby.backoff) {
+			return false
+		}
+		return m.contend(now, causeFree)
 	}
 	m.followVacancy(now)
-	if m.due(now, m.contendAt()) {
+	if m.dueElseWake(now, m.contendAt()) {
 		m.standby.vacancy = vacancy{}
 		return m.contend(now, causeFree)
 	}
-	for i := range m.peers {
-		if p := &m.peers[i]; m.due(now, min(m.probeNodeAt(p), m.refreshAt(p), m.probeVacancyAt(p))) {
+	for i := range m.nodes {
+		node := &m.nodes[i]
+		probeAt := min(m.probeNodeAt(node), m.refreshAt(node), m.probeVacancyAt(node))
+		if m.dueElseWake(now, probeAt) {
 			m.probe(now, i)
 		}
 	}
@@ -128,16 +144,17 @@ func (m *lockStateMachine) lateBy() time.Duration {
 // After split votes, the other candidates also withdraw. They release their keys long before these
 // expire.
 func (m *lockStateMachine) freeAt() time.Duration {
-	q := Quorum(len(m.peers))
+	q := Quorum(len(m.nodes))
 	times := make([]time.Duration, 0, 8)
-	for i := range m.peers {
-		p := &m.peers[i]
+	for i := range m.nodes {
+		node := &m.nodes[i]
+		ownerWithdraws := m.standby.failures > 0 && node.owner != "" && m.nodesWith(node.owner) < q
 		switch {
-		case !p.seen || p.err != nil:
-		case m.standby.failures > 0 && p.owner != "" && !p.inQuarantine && m.nodesWith(p.owner) < q:
-			times = append(times, p.heardAt)
+		case !node.seen || node.err != nil: // without a reply, the node counts for no quorum
+		case ownerWithdraws && !node.inQuarantine:
+			times = append(times, node.heardAt)
 		default:
-			times = append(times, p.freeAt)
+			times = append(times, node.freeAt)
 		}
 	}
 	return nth(q, times, timing.Never)
@@ -150,23 +167,26 @@ func (m *lockStateMachine) freeAt() time.Duration {
 // A new token that blocks the lock may belong to an attempt that withdraws without a notice. So it
 // probes one of these nodes again after one node timeout, and when such an attempt must have ended.
 // If the token is gone there, it probes the next one (rule 15).
-func (m *lockStateMachine) probeNodeAt(p *peer) time.Duration {
+func (m *lockStateMachine) probeNodeAt(node *nodeView) time.Duration {
 	opt := &m.servers.opt
-	soon := p.ownerSince + opt.NodeTimeout
+	soon := node.ownerSince + opt.NodeTimeout
 	ended := soon + attemptTimeouts*opt.NodeTimeout
+	followsSecondHolder := node.seen && node.heardAt < m.secondHolder().until()
+	ownerMayWithdraw := node.owner != "" && node.heardAt < ended
+	checksNewOwner := ownerMayWithdraw && m.blocks(node.owner) && node == m.lastNodeWith(node.owner)
 	switch {
-	case p.probing:
+	case node.probing:
 		return timing.Never
-	case p.err != nil, p.conflict != "", p.seen && p.heardAt < m.secondHolder().until():
-		return p.heardAt + m.retryInterval(p)
-	case !p.seen:
+	case node.err != nil, node.settingsConflict != "", followsSecondHolder:
+		return node.heardAt + m.retryInterval(node)
+	case !node.seen:
 		return 0
-	case p.heardAt >= ended, p.owner == "", !m.blocks(p.owner), p != m.lastNodeWith(p.owner):
+	case !checksNewOwner:
 		// This probe is rarely due: an attempt asks the node earlier, when the key would expire without
 		// renewals. It comes no earlier than soon, because the owner that expectHolder has assumed may
 		// need that long to reach the node.
-		return max(p.heardAt+opt.TTL+opt.TTL/20, soon)
-	case p.heardAt >= soon:
+		return max(node.heardAt+opt.TTL+opt.TTL/20, soon)
+	case node.heardAt >= soon:
 		return ended
 	}
 	return soon
@@ -175,36 +195,39 @@ func (m *lockStateMachine) probeNodeAt(p *peer) time.Duration {
 // retryInterval returns the time between probes of a node that failed or shows a conflict. Without
 // a quorum, no attempt begins before such a node answers. So the interval then starts at the node
 // timeout and doubles: one late reply must not cost a renew interval.
-func (m *lockStateMachine) retryInterval(p *peer) time.Duration {
+func (m *lockStateMachine) retryInterval(node *nodeView) time.Duration {
 	opt := &m.servers.opt
 	longest := max(opt.RenewInterval, 100*time.Millisecond)
-	if p.err == nil || p.neverExpires || m.count(func(o *peer) bool { return o.err == nil }) >= Quorum(len(m.peers)) {
+	nodeAnswers := node.err == nil || node.neverExpires
+	quorumAnswers := m.count(func(o *nodeView) bool { return o.err == nil }) >= Quorum(len(m.nodes))
+	if nodeAnswers || quorumAnswers {
 		return longest
 	}
-	return min(max(p.heardAt-p.failingSince, opt.NodeTimeout), longest)
+	return min(max(node.heardAt-node.failingSince, opt.NodeTimeout), longest)
 }
 
 // refreshAt returns when a candidate that contends late must probe a node, so that it still knows
 // the holder. Other candidates learn that from their attempt when the key would expire.
-func (m *lockStateMachine) refreshAt(p *peer) time.Duration {
+func (m *lockStateMachine) refreshAt(node *nodeView) time.Duration {
 	timeout := m.servers.opt.NodeTimeout
-	if m.lateBy() == 0 || p.probing || p.owner == "" || p.heardAt >= p.expires-2*timeout {
+	replyGetsOld := node.owner != "" && node.heardAt < node.expires-2*timeout
+	if m.lateBy() == 0 || node.probing || !replyGetsOld {
 		return timing.Never
 	}
-	return p.expires - timeout
+	return node.expires - timeout
 }
 
 // blocks reports whether fewer than a quorum of nodes answer and do not have this token.
 func (m *lockStateMachine) blocks(owner string) bool {
-	return m.count(func(p *peer) bool { return p.owner != owner && p.err == nil }) < Quorum(len(m.peers))
+	return m.count(func(node *nodeView) bool { return node.owner != owner && node.err == nil }) < Quorum(len(m.nodes))
 }
 
 // lastNodeWith returns the last node in the order of the lock that has this token and answers. An
 // attempt that begins at one node reaches this one late.
-func (m *lockStateMachine) lastNodeWith(owner string) *peer {
+func (m *lockStateMachine) lastNodeWith(owner string) *nodeView {
 	for _, i := range slices.Backward(m.order) {
-		if p := &m.peers[i]; p.owner == owner && p.err == nil {
-			return p
+		if node := &m.nodes[i]; node.owner == owner && node.err == nil {
+			return node
 		}
 	}
 	return nil
@@ -234,7 +257,8 @@ func (m *lockStateMachine) onNotice(now time.Duration, i int, n Notice) {
 	case m.state == stateContending:
 		// The first notice has started this attempt. Each further notice shows that the refusal of
 		// its node is out of date.
-		if first := m.attempt.first; m.wantsVote(now, i) && (first == everyNode || first == i) {
+		asksNode := m.attempt.first == everyNode || m.attempt.first == i
+		if asksNode && m.wantsVote(now, i) {
 			m.askAgain(now, i)
 		}
 	default:
@@ -259,9 +283,15 @@ func (m *lockStateMachine) onReleased(now time.Duration, i, before int) {
 		at += wait/2 + m.randomWait(wait)
 	}
 	if !s.released || at < s.releasedAt {
-		s.released, s.releasedAt, s.notifiedLate = true, at, before > 0
+		s.released = true
+		s.releasedAt = at
+		s.notifiedLate = before > 0
 	}
-	if p := &m.peers[i]; !p.inQuarantine {
-		p.seen, p.owner, p.conflict, p.freeAt, p.err = true, "", "", now, nil
+	if node := &m.nodes[i]; !node.inQuarantine {
+		node.seen = true
+		node.owner = ""
+		node.settingsConflict = ""
+		node.freeAt = now
+		node.err = nil
 	}
 }

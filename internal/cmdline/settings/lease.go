@@ -124,7 +124,7 @@ func (l *Lease) completeTimes(f *Flags) error {
 	v := given.Check()
 	l.Unsafe = l.StopBudget < 0 && f.Env(timing.UnsafeVariable) == "1"
 	if l.Unsafe {
-		v = given.CheckUnsafe()
+		v = given.CheckAllowingUnsafe()
 	}
 	if v == nil {
 		return nil

@@ -59,8 +59,9 @@ const stopBudgetRule = "a {stop-budget} from 0s to below {ttl}"
 // Check returns the first rule that a user's times break, or nil.
 func (g Given) Check() *Violation { return g.advise(g.violation()) }
 
-// CheckUnsafe is like [Given.Check], but allows what [Times.Check] allows.
-func (g Given) CheckUnsafe() *Violation { return g.advise(g.Times().Check()) }
+// CheckAllowingUnsafe is [Given.Check] without two of its rules: it accepts a negative stop budget,
+// and does not ask for an explicit quarantine beside a long TTL.
+func (g Given) CheckAllowingUnsafe() *Violation { return g.advise(g.Times().Check()) }
 
 func (g Given) advise(v *Violation) *Violation {
 	if v != nil {

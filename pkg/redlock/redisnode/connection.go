@@ -135,7 +135,8 @@ func (c *lentConn) Read(p []byte) (int, error) {
 		c.checked = len(c.received) - c.ahead.Buffered()
 	}
 	n := copy(p, c.received[:c.checked])
-	c.received, c.checked = c.received[n:], c.checked-n
+	c.received = c.received[n:]
+	c.checked = c.checked - n
 	return n, nil
 }
 

@@ -41,7 +41,8 @@ func parseEligibility(server, replication, memory string) eligibility {
 	if e.reason != "" {
 		return e
 	}
-	if off := infoField(replication, "second_repl_offset"); off != "" && !strings.HasPrefix(off, "-") {
+	offset := infoField(replication, "second_repl_offset") // -1 without an earlier master
+	if offset != "" && !strings.HasPrefix(offset, "-") {
 		return e.ineligible("was promoted from a replica recently, or restarted from a data file with replication data",
 			"it may lack locks that its master had: use servers without replicas. "+
 				"It counts again when it has had no replica for repl-backlog-ttl")
@@ -73,7 +74,8 @@ func (e eligibility) withRole(mode, role, master string) eligibility {
 }
 
 func (e eligibility) ineligible(reason, hint string) eligibility {
-	e.reason, e.hint = plaintext.Escape(reason), hint
+	e.reason = plaintext.Escape(reason)
+	e.hint = hint
 	return e
 }
 
@@ -90,7 +92,8 @@ func infoField(info, name string) string {
 // setEligibility stores the result of a check, and logs a change.
 func (n *Node) setEligibility(e eligibility) {
 	old := n.eligibility.Swap(&e)
-	if e.replicated && !old.replicated && e.reason == "" && !n.cfg.AllowUnfit {
+	newReplica := e.replicated && !old.replicated
+	if newReplica && e.reason == "" && !n.cfg.AllowUnfit {
 		n.warnAboutSetup("the server has a replica, so the node is ineligible after its first fail-over",
 			"hint", "use independent servers without replicas: a promoted replica may lack locks")
 	}

@@ -39,11 +39,13 @@ func (e shownError) Error() string { return plaintext.Reply(e.error.Error()) }
 func (e shownError) Unwrap() error { return e.error }
 
 func (n *Node) nodeError(kind redlock.ErrorKind, hint string, err error) *redlock.NodeError {
-	return &redlock.NodeError{Node: n.Name(), Kind: kind, Hint: hint, Err: shownError{err}, Option: n.option(kind, err)}
+	return &redlock.NodeError{
+		Node: n.Name(), Kind: kind, Hint: hint, Err: shownError{err}, Option: n.adviceOnOptions(kind, err),
+	}
 }
 
-// option says which option of the Go API helps against an error, or returns an empty string.
-func (n *Node) option(kind redlock.ErrorKind, err error) string {
+// adviceOnOptions says which option of the Go API helps against an error, or returns an empty string.
+func (n *Node) adviceOnOptions(kind redlock.ErrorKind, err error) string {
 	_, ineligible := errors.AsType[ineligibleError](err)
 	_, inHandshake := errors.AsType[*handshakeError](err)
 	switch {
@@ -238,9 +240,9 @@ func connectionClosed(err error) bool {
 }
 
 func timedOut(err error) bool {
-	var ne net.Error
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) ||
-		errors.As(err, &ne) && ne.Timeout()
+	ne, ok := errors.AsType[net.Error](err)
+	networkTimeout := ok && ne.Timeout()
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || networkTimeout
 }
 
 type credentialsError struct{ error }

@@ -41,7 +41,9 @@ func (n *Node) initialize(ctx context.Context, s *session, pipe pipeline) error 
 		pipe.ClientSetName(ctx, n.cfg.ClientName)
 	}
 	pipe.ScriptLoad(ctx, lockSource)
-	server, replication, memory := pipe.Info(ctx, "server"), pipe.Info(ctx, "replication"), pipe.Info(ctx, "memory")
+	server := pipe.Info(ctx, "server")
+	replication := pipe.Info(ctx, "replication")
+	memory := pipe.Info(ctx, "memory")
 	if err := pipe.exchange(ctx); err != nil {
 		return err
 	}
@@ -128,7 +130,8 @@ func (s *session) loadServerScripts(ctx context.Context, pipe pipeline, server s
 		return err
 	}
 	if lock.Err() == nil && infoField(after.Val(), "run_id") == s.runID {
-		s.scriptHash, s.serverID = lock.Val(), s.runID
+		s.scriptHash = lock.Val()
+		s.serverID = s.runID
 		if supportsSetGet(infoField(server, "redis_version")) {
 			s.claimHash = claim.Val()
 		}
@@ -140,7 +143,10 @@ func (s *session) loadServerScripts(ctx context.Context, pipe pipeline, server s
 func supportsSetGet(version string) bool {
 	var major, minor int
 	n, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
-	return err == nil && n == 2 && (major > 6 || major == 6 && minor >= 2)
+	if err != nil || n != 2 {
+		return false
+	}
+	return major > 6 || (major == 6 && minor >= 2)
 }
 
 // alphanumeric reports whether a run_id can safely be put into the source of a script.

@@ -30,7 +30,8 @@ const keepAliveAfter = 900 * time.Millisecond
 
 // keepAlive sends a PING if the connection is unused, and sets the timer for the next one.
 func (w *worker) keepAlive() {
-	n, s := w.n, w.session
+	n := w.n
+	s := w.session
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	wait := keepAliveAfter - time.Since(s.lastSent)

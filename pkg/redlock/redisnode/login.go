@@ -25,7 +25,8 @@ func (n *Node) credentials(ctx context.Context) (user, password string, padded b
 	cleanUser, cleanPassword := plaintext.Credentials(user, password)
 	padded = cleanUser != user || cleanPassword != password
 	if n.cleanCredentials.Load() {
-		user, password = cleanUser, cleanPassword
+		user = cleanUser
+		password = cleanPassword
 	}
 	return cmp.Or(user, n.cfg.Username), password, padded, nil
 }

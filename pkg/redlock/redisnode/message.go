@@ -35,20 +35,23 @@ type message struct {
 	late     bool      // the message was under way when a stall began
 }
 
+// isRequest reports whether the message comes from a caller, and not from the node itself.
+func (m *message) isRequest() bool { return m.onReply == nil }
+
 // hasFailed reports whether a stall has already given the caller an error. The node's own commands
 // still want their late replies.
-func (m *message) hasFailed() bool { return m.late && m.onReply == nil }
+func (m *message) hasFailed() bool { return m.late && m.isRequest() }
 
 // expired reports whether the caller no longer waits for the message.
 func (m *message) expired(now time.Time) bool {
-	return m.onReply == nil && !now.Before(m.call.req.Deadline)
+	return m.isRequest() && !now.Before(m.call.req.Deadline)
 }
 
 // replyTime returns how long the server has for its reply before the connection counts as broken.
 // A request that has waited for a connection or for the CPU has little time left. That is not the
 // fault of the server, and a new connection would make the next request wait too.
 func (m *message) replyTime(timeout time.Duration) time.Duration {
-	if m.onReply != nil {
+	if !m.isRequest() {
 		return timeout
 	}
 	return min(timeout, max(m.call.req.Deadline.Sub(m.sent), DefaultNodeTimeout))
@@ -86,17 +89,19 @@ func (n *Node) write(s *session, m message) bool {
 	}
 	unsent := len(s.buffer)
 	s.buffer = s.encodeMessage(s.buffer, &m)
-	m.serverID, m.inQuarantine = s.serverID, !s.mayGrant(&m.call.req)
+	m.serverID = s.serverID
+	m.inQuarantine = !s.mayGrant(&m.call.req)
 	m.size = len(s.buffer) - unsent
 	switch {
 	case len(s.unanswered)+1 < batchFrom:
 		s.writeBuffer()
-	case unsent == 0:
+	case unsent == 0: // the first message of a batch; the later ones only join the buffer
 		n.background.Go(func() { n.writeBatch(s) })
 	}
 	m.sent = time.Now() // after the write: a CPU limit may have stopped this process before
 	m.giveUpAt = m.sent.Add(m.replyTime(n.cfg.NodeTimeout))
-	s.unanswered, s.lastSent = append(s.unanswered, m), m.sent
+	s.unanswered = append(s.unanswered, m)
+	s.lastSent = m.sent
 	s.inFlight += m.size
 	if s.readDeadline.IsZero() {
 		s.setReadDeadline(m.giveUpAt)
@@ -124,10 +129,10 @@ func (s *session) setReadDeadline(t time.Time) {
 }
 
 func (s *session) encodeMessage(b []byte, m *message) []byte {
-	if m.onReply == nil {
-		bare := s.sendSource
+	if m.isRequest() {
+		withSource := s.sendSource
 		s.sendSource = false
-		return s.encode(b, &m.call.req, bare)
+		return s.encode(b, &m.call.req, withSource)
 	}
 	return appendCommand(b, m.command...)
 }
@@ -146,7 +151,8 @@ func (s *session) popAnswered() message {
 	if len(s.unanswered) < batchFrom {
 		s.unanswered = slices.Delete(s.unanswered, 0, 1)
 	} else { // moving many messages costs more than a new array now and then
-		s.unanswered[0], s.unanswered = message{}, s.unanswered[1:]
+		s.unanswered[0] = message{}
+		s.unanswered = s.unanswered[1:]
 	}
 	s.inFlight -= m.size
 	s.answersLate = m.late
@@ -183,13 +189,13 @@ func (s *session) replyDeadline(timeout time.Duration) (latest time.Time) {
 // request must not run after a later one for the same lock. The later one can overtake it if
 // another client loads the script in between.
 func (s *session) handleNoScript(m message, err error) (kept bool, overtaken []message) {
-	if lacksScript(err) && !m.withSource && m.onReply == nil {
+	if lacksScript(err) && !m.withSource && m.isRequest() {
 		s.resends = append(s.resends, m)
 		return true, nil
 	}
 	waiting := s.resends[:0:0]
 	for _, earlier := range s.resends {
-		if m.onReply == nil && earlier.call.req.Keys.Lock == m.call.req.Keys.Lock {
+		if m.isRequest() && earlier.call.req.Keys.Lock == m.call.req.Keys.Lock {
 			overtaken = append(overtaken, earlier)
 		} else {
 			waiting = append(waiting, earlier)
@@ -199,15 +205,16 @@ func (s *session) handleNoScript(m message, err error) (kept bool, overtaken []m
 	return false, overtaken
 }
 
-// takeResends returns the messages to send again, once all earlier ones are answered. The first
-// one carries the source of the script.
-func (s *session) takeResends() []message {
+// popResends removes and returns the messages to send again, once all earlier ones are answered.
+// The first one carries the source of the script.
+func (s *session) popResends() []message {
 	if len(s.resends) == 0 || len(s.unanswered) > 0 {
 		return nil
 	}
 	repeated := s.resends
 	s.resends = nil
-	s.serverID, s.sendSource = "", true // another server may answer now, so the script asks for its run_id
+	s.serverID = "" // another server may answer now, so the script asks for its run_id
+	s.sendSource = true
 	for i := range repeated {
 		repeated[i].withSource = true
 	}

@@ -102,11 +102,11 @@ type Node struct {
 	stopped     chan struct{}
 
 	patient          bool        // the node waits for a slow server, as patience.go describes
-	cleanCredentials atomic.Bool // see credentials
+	cleanCredentials atomic.Bool // send the credentials without white space and byte order marks
 	stream           credentialStream
 	skipsOnConnect   bool // Config.Client has an OnConnect
 
-	connecting atomic.Pointer[chan struct{}] // see Connecting
+	connecting atomic.Pointer[chan struct{}] // closed when the attempt to connect ends; else nil
 
 	// Only the goroutine that reads the replies uses these.
 	watch           serverWatch
@@ -279,7 +279,9 @@ func (n *Node) submit(c call, now time.Time) error {
 	if n.patient && c.req.HeldFor > 0 {
 		n.noteRenewal(&c.req, now)
 	}
-	if n.session != nil && len(n.queue) == 0 && n.session.mayWrite() {
+	// The request must not pass queued ones: a release would then come before its take (rule 12).
+	writable := n.session != nil && n.session.mayWrite()
+	if writable && len(n.queue) == 0 {
 		if err := n.checkSendable(&m, now); err != nil {
 			return err
 		}
@@ -298,7 +300,7 @@ func (n *Node) submit(c call, now time.Time) error {
 
 // checkSendable returns the error for a message that must not be sent, or nil.
 func (n *Node) checkSendable(m *message, now time.Time) error {
-	if m.onReply != nil {
+	if !m.isRequest() {
 		return nil
 	}
 	if m.expired(now) {
@@ -327,10 +329,11 @@ func (n *Node) flush() (rejected []unsent) {
 	if s.stall != nil && s.broken == nil { // after a break, requests wait for the next connection
 		return n.refuseDuringStall()
 	}
-	if again := s.takeResends(); again != nil {
+	if again := s.popResends(); again != nil {
 		n.queue = append(again, n.queue...)
 	}
-	now, done := time.Now(), 0
+	now := time.Now()
+	done := 0
 	for ; done < len(n.queue) && s.mayWrite(); done++ {
 		m := n.queue[done]
 		if err := n.checkSendable(&m, now); err != nil {
@@ -348,7 +351,7 @@ func (n *Node) flush() (rejected []unsent) {
 // failUnsent answers messages that were not sent.
 func (n *Node) failUnsent(rejected []unsent) {
 	for i := range rejected {
-		if m := &rejected[i]; m.onReply != nil {
+		if m := &rejected[i]; !m.isRequest() {
 			m.onReply(nil, m.err)
 		} else {
 			m.call.done(redlock.Reply{}, m.err)

@@ -136,7 +136,7 @@ func (n *Node) handleReply(s *session, v any, replyErr error) error {
 
 // deliver answers a message's sender, and returns why the connection is useless, or nil.
 func (n *Node) deliver(s *session, m *message, v any, err error) error {
-	if m.onReply != nil {
+	if !m.isRequest() {
 		m.onReply(v, err)
 		return nil
 	}
@@ -145,14 +145,16 @@ func (n *Node) deliver(s *session, m *message, v any, err error) error {
 		reply, err = decode(v)
 	}
 	if err == nil && reply.ServerID == "" {
-		reply.ServerID, reply.InQuarantine = m.serverID, m.inQuarantine
+		reply.ServerID = m.serverID
+		reply.InQuarantine = m.inQuarantine
 	}
 	if err != nil {
 		failed := n.requestError(err)
 		m.call.done(redlock.Reply{}, failed)
 		return n.logRefusal(failed, err)
 	}
-	reply.KnownFor, reply.NoInfo = n.watch.see(reply.ServerID), s.runID == ""
+	reply.KnownFor = n.watch.see(reply.ServerID)
+	reply.NoInfo = s.runID == ""
 	if reply.Outcome == redlock.Released || reply.Outcome == redlock.Gone {
 		n.logNoPublish(reply.Owner)
 		reply.Owner = ""

@@ -144,7 +144,8 @@ func readArray(r *bufio.Reader, digits []byte, depth int) (any, error) {
 	for i := range list {
 		v, err := readNested(r, depth-1)
 		if reply, ok := errors.AsType[replyError](err); ok {
-			v, err = reply, nil
+			v = reply
+			err = nil
 		}
 		if err != nil {
 			return nil, err

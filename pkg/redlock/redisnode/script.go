@@ -83,12 +83,13 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 	if req.Keys.Fence != "" {
 		keys = append(keys, req.Keys.Fence)
 	}
-	size := 3 + 9
+	size := 3 + 9 // command, script and number of keys; the ARGV of lock.lua
 	if withIdentity {
-		size += 5
+		size += 5 // the ARGV of identity.lua
 	}
 	if run {
-		keys, size = append(keys, req.Keys.Run), size+2
+		keys = append(keys, req.Keys.Run)
+		size += 2 // the ARGV of run.lua
 	}
 	command, script := s.script(run, eval, withIdentity)
 	b = appendString(appendString(appendArray(b, size+len(keys)), command), script)
@@ -103,7 +104,8 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 	}
 	b = appendString(b, req.Token)
 	b = appendInt(b, req.TTL.Milliseconds())
-	b = appendFlag(b, req.HaveVote || !withIdentity && s.mayGrant(req))
+	knownMature := !withIdentity && s.mayGrant(req) // with the identity, the script decides that itself
+	b = appendFlag(b, req.HaveVote || knownMature)
 	b = appendInt(b, req.NotAfter)
 	b = appendInt(b, int64(req.Fence)) //nolint:gosec // at most MaxFence
 	b = appendString(b, req.Keys.Channel)
@@ -169,7 +171,8 @@ func (s *session) needsIdentity(req *redlock.Request, eval bool) bool {
 // mayGrant reports whether the server may set an absent key. With a quarantine, the result is false
 // unless the session knows the server's run_id.
 func (s *session) mayGrant(req *redlock.Request) bool {
-	return req.Quarantine == 0 || s.serverID != "" && req.MatureServerID == s.serverID
+	mature := s.serverID != "" && req.MatureServerID == s.serverID
+	return req.Quarantine == 0 || mature
 }
 
 // milliseconds rounds up, so that a quarantine is never shortened.
@@ -195,13 +198,14 @@ func decode(v any) (redlock.Reply, error) {
 	record := ""
 	if len(list) > 0 {
 		if text, first := list[0].(string); first {
-			record, list = text, list[1:]
+			record = text
+			list = list[1:]
 		}
 	}
 	if !ok || len(list) < 3 {
 		return redlock.Reply{}, fmt.Errorf("%w: %v", errUnexpectedReply, v)
 	}
-	if list[0] == int64(0) {
+	if list[0] == int64(0) { // {0, key, error}
 		key, _ := list[1].(string)
 		msg, _ := list[2].(string)
 		return redlock.Reply{}, &scriptError{key: key, msg: msg}
@@ -254,10 +258,12 @@ func (d *decoder) text(i int) string {
 // owner reads which token holds the key, and for how long.
 func (d *decoder) owner(reply *redlock.Reply) {
 	pttl := d.number(4)
-	reply.Owner, reply.PTTL = d.text(3), time.Duration(pttl)*time.Millisecond
+	reply.Owner = d.text(3)
+	reply.PTTL = time.Duration(pttl) * time.Millisecond
 	switch {
-	case reply.Outcome == redlock.Released:
-		reply.PTTL, reply.Standbys = 0, int(pttl)
+	case reply.Outcome == redlock.Released: // this field then counts the receivers of the notice
+		reply.PTTL = 0
+		reply.Standbys = int(pttl)
 	case pttl == -1:
 		reply.PTTL = redlock.NoExpiry
 	}

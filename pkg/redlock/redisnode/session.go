@@ -50,6 +50,7 @@ func (n *Node) newSession(ctx context.Context, onLate func()) (*session, error) 
 		return nil, err
 	}
 	s.stopAutoClose = context.AfterFunc(n.ctx, l.close)
+	// The DNS has failed, so this is the last known address, which another server may have now.
 	if l.unresolved != nil && s.serverID != n.known.Load().serverID {
 		s.close()
 		return nil, l.unresolved

@@ -36,7 +36,7 @@ func (n *Node) beginStall(s *session, now time.Time) (failed []message) {
 	for i := range s.unanswered {
 		m := &s.unanswered[i]
 		m.late = true
-		if m.onReply == nil {
+		if m.isRequest() {
 			failed = append(failed, *m)
 		}
 	}
@@ -78,7 +78,7 @@ func (n *Node) watchStall(ctx context.Context, s *session, watched *stall) {
 func (n *Node) refuseDuringStall() (refused []unsent) {
 	var own []message
 	for _, m := range n.queue {
-		if m.onReply != nil {
+		if !m.isRequest() {
 			own = append(own, m)
 			continue
 		}

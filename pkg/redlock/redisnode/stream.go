@@ -28,7 +28,8 @@ func (s *credentialStream) current(provider auth.StreamingCredentialsProvider) (
 	s.mu.Lock()
 	surplus := unsubscribe
 	if !s.closed {
-		surplus, s.unsubscribe = s.unsubscribe, unsubscribe
+		surplus = s.unsubscribe
+		s.unsubscribe = unsubscribe
 	}
 	s.mu.Unlock()
 	if surplus != nil {
@@ -42,7 +43,8 @@ func (s *credentialStream) current(provider auth.StreamingCredentialsProvider) (
 func (s *credentialStream) close(limit time.Duration) {
 	s.mu.Lock()
 	unsubscribe := s.unsubscribe
-	s.unsubscribe, s.closed = nil, true
+	s.unsubscribe = nil
+	s.closed = true
 	s.mu.Unlock()
 	if unsubscribe == nil {
 		return

@@ -198,7 +198,8 @@ func (p *pubSub) receive(wait, timeout time.Duration) (msg any, err error) {
 	}
 	defer func() {
 		if r := recover(); r != nil { // go-redis panics if a message lacks a field
-			msg, err = nil, fmt.Errorf("%w: %v", errProtocol, r)
+			msg = nil
+			err = fmt.Errorf("%w: %v", errProtocol, r)
 		}
 	}()
 	msg, err = p.channels.ReceiveTimeout(context.Background(), timeout)
@@ -315,7 +316,8 @@ func (l *listener) disconnected() {
 // serve delivers notices until the connection breaks.
 func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err error) {
 	timeout := l.n.cfg.DialTimeout
-	wait, awaitingReply := timeout, true
+	wait := timeout
+	awaitingReply := true
 	askedAt := time.Now()
 	var retryAt time.Time // when to retry forbidden subscriptions
 	for {
@@ -326,14 +328,17 @@ func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err 
 		switch {
 		case err == nil:
 			l.handle(msg)
-			wait, awaitingReply, answered = pingAfter, false, true
+			wait = pingAfter
+			awaitingReply = false
+			answered = true
 		case ctx.Err() != nil:
 			return answered, err
 		case isReply(err) && l.n.isForbidden(err):
 			if retryAt.IsZero() {
 				retryAt = time.Now().Add(forbiddenRetry)
 			}
-			wait, awaitingReply = pingAfter, false
+			wait = pingAfter
+			awaitingReply = false
 		case !timedOut(err):
 			return answered, err
 		case awaitingReply:
@@ -344,7 +349,8 @@ func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err 
 		default:
 			conn.ping()
 			askedAt = time.Now()
-			wait, awaitingReply = timeout, true
+			wait = timeout
+			awaitingReply = true
 		}
 	}
 }
@@ -366,7 +372,8 @@ func readMessage(payload string) redlock.Notice {
 	n := redlock.Notice{Message: payload}
 	if i := strings.LastIndexByte(payload, ' '); i >= 0 {
 		if before, err := strconv.Atoi(payload[i+1:]); err == nil && before > 0 {
-			n.Message, n.Before = payload[:i], before
+			n.Message = payload[:i]
+			n.Before = before
 		}
 	}
 	return n

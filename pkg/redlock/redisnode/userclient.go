@@ -35,7 +35,8 @@ func (n *Node) useClient() (Address, error) {
 	if err != nil {
 		return Address{}, err
 	}
-	c.Dial, c.Credentials = clientDialer(opt), clientCredentials(opt, &n.stream)
+	c.Dial = clientDialer(opt)
+	c.Credentials = clientCredentials(opt, &n.stream)
 	n.skipsOnConnect = opt.OnConnect != nil
 	if c.DialTimeout == 0 {
 		c.DialTimeout = max(opt.DialTimeout, 0)
@@ -100,7 +101,9 @@ func clientAddress(opt *redis.Options) (Address, error) {
 
 // clientDialer returns the client's dialer, which also does the TLS handshake.
 func clientDialer(opt *redis.Options) func(context.Context, string, string) (net.Conn, error) {
-	dial, network, endpoint := opt.Dialer, opt.Network, opt.Addr
+	dial := opt.Dialer
+	network := opt.Network
+	endpoint := opt.Addr
 	return func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return within(ctx, func() (net.Conn, error) { return dial(ctx, network, endpoint) },
 			func(late net.Conn) { _ = late.Close() })
@@ -129,7 +132,8 @@ func credentialsProvider(opt *redis.Options, stream *credentialStream) func(cont
 	}
 	provide := opt.CredentialsProvider
 	if provide == nil {
-		user, password := opt.Username, opt.Password
+		user := opt.Username
+		password := opt.Password
 		provide = func() (string, string) { return user, password }
 	}
 	return func(context.Context) (string, string, error) {

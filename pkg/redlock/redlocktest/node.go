@@ -64,7 +64,8 @@ func (n *Node) DropReplies(drop bool) {
 func (n *Node) Reconnect() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.lastRequest, n.lastReply = time.Time{}, time.Time{}
+	n.lastRequest = time.Time{}
+	n.lastReply = time.Time{}
 }
 
 // Name returns the server's name.

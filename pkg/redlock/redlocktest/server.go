@@ -47,8 +47,10 @@ func NewServer(name string, age time.Duration) *Server {
 }
 
 func (s *Server) start(startedAt time.Time) {
-	s.startedAt, s.runs = startedAt, s.runs+1
-	s.keys, s.fences = map[string]entry{}, map[string]uint64{}
+	s.startedAt = startedAt
+	s.runs = s.runs + 1
+	s.keys = map[string]entry{}
+	s.fences = map[string]uint64{}
 }
 
 // Restart starts the server process again, without data.
@@ -66,7 +68,9 @@ func (s *Server) Restart() {
 func (s *Server) RestartWithData() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.startedAt, s.restarted, s.runs = s.now(), time.Now(), s.runs+1
+	s.startedAt = s.now()
+	s.restarted = time.Now()
+	s.runs = s.runs + 1
 	for sub := range s.subs {
 		sub.interrupt()
 	}
@@ -203,8 +207,8 @@ func (s *Server) execute(req redlock.Request, connected time.Time) (redlock.Repl
 	}
 	s.handled[req.Op]++
 	uptime := s.now().Sub(s.startedAt).Truncate(time.Second) // Redis counts it in wall time too
-	mayGrant := req.Quarantine == 0 || req.MatureServerID == s.serverID() ||
-		req.Unseen && uptime-time.Second >= req.Quarantine
+	matureByUptime := req.Unseen && uptime-time.Second >= req.Quarantine
+	mayGrant := req.Quarantine == 0 || req.MatureServerID == s.serverID() || matureByUptime
 	r := redlock.Reply{ServerID: s.serverID(), InQuarantine: !mayGrant, Uptime: uptime, Time: s.now().UnixMicro()}
 	r.KnownFor = min(time.Since(connected), time.Since(s.restarted))
 	value, left := s.get(req.Keys.Lock)
@@ -220,7 +224,9 @@ func (s *Server) execute(req redlock.Request, connected time.Time) (redlock.Repl
 		s.extend(req)
 		r.Outcome = redlock.Extended
 	default:
-		r.Outcome, r.Owner, r.PTTL = redlock.Held, value, left
+		r.Outcome = redlock.Held
+		r.Owner = value
+		r.PTTL = left
 		if left != redlock.NoExpiry {
 			r.PTTL = left.Truncate(time.Millisecond)
 		}

@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// peer has what this candidate believes about the lock at one node: from the node's last reply, from
+// nodeView has what this candidate believes about the lock at one node: from the node's last reply, from
 // a release notice, or because it expects a holder (see expectHolder).
-type peer struct {
-	seen         bool          // the node has replied at least once
-	owner        string        // the token in the node's last reply; empty if there was no key
-	ownerSince   time.Duration // when the node first had this token; later if it still has it after a release
-	conflict     string        // why this candidate must not contend with the owner, or empty
-	expires      time.Duration // when the key of the owner expires
-	freeAt       time.Duration // when the node may grant the lock to this candidate
-	inQuarantine bool
-	neverExpires bool          // the key has no TTL
-	err          error         // why the last request failed; nil after a reply
-	failingSince time.Duration // with err: when the first error after a reply came
-	heardAt      time.Duration // when the last reply or error came
-	probing      bool          // a probe is under way
-	record       string        // says that the run has succeeded; empty if the node knows of no success
+type nodeView struct {
+	seen             bool          // the node has replied at least once
+	owner            string        // the token in the node's last reply; empty if there was no key
+	ownerSince       time.Duration // when the node first had this token; later if it still has it after a release
+	settingsConflict string        // why the owner's settings are unsafe beside this candidate's, or empty
+	expires          time.Duration // when the key of the owner expires
+	freeAt           time.Duration // when the node may grant the lock to this candidate
+	inQuarantine     bool
+	neverExpires     bool          // the key has no TTL
+	err              error         // why the last request failed; nil after a reply
+	failingSince     time.Duration // with err: when the first error after a reply came
+	heardAt          time.Duration // when the last reply or error came
+	probing          bool          // a probe is under way
+	record           string        // says that the run has succeeded; empty if the node knows of no success
 
 	take     take
 	suspect  suspect // stateHolding
@@ -29,7 +29,12 @@ type peer struct {
 }
 
 // quarantined reports whether the node is in quarantine.
-func (p *peer) quarantined(now time.Duration) bool { return p.inQuarantine && now < p.freeAt }
+func (node *nodeView) quarantined(now time.Duration) bool {
+	return node.inQuarantine && now < node.freeAt
+}
+
+// noReply is the outcome of a take before the node's first reply.
+const noReply Outcome = 0
 
 // take has what one node replied to the takes of the current token. A take is a request that sets
 // or extends the lock's key: see OpTake.
@@ -37,7 +42,7 @@ type take struct {
 	pending   bool    // a take is under way
 	fence     uint64  // the fencing token that the last take proposed
 	again     bool    // send another take after the reply
-	outcome   Outcome // of the last reply; 0 before
+	outcome   Outcome // of the last reply, or noReply
 	refusedBy string  // with outcome Held: the token of the other candidate
 	err       error   // why the last take failed; nil after a reply
 	lost      bool    // a take got no reply, so the node may still execute it
@@ -63,10 +68,12 @@ func (t *take) mayHold() bool { return t.lost || t.outcome.grants() }
 // store records the reply to a take. A missing reply does not change the outcome (rule 7), but the
 // node may still execute the take.
 func (t *take) store(r Reply, err error) {
-	t.pending, t.err = false, err
+	t.pending = false
+	t.err = err
 	switch {
 	case err == nil:
-		t.outcome, t.refusedBy = r.Outcome, r.Owner
+		t.outcome = r.Outcome
+		t.refusedBy = r.Owner
 	case !errors.Is(err, ErrNotSent):
 		t.lost = true
 	}
@@ -75,7 +82,7 @@ func (t *take) store(r Reply, err error) {
 // ask sends a take to node i. If another take is under way, ask repeats it after the reply, but
 // only if the proposed fencing token has changed.
 func (m *lockStateMachine) ask(now time.Duration, i int) {
-	t := &m.peers[i].take
+	t := &m.nodes[i].take
 	if t.pending {
 		t.again = t.again || t.fence != m.ballot.proposal
 		return
@@ -86,7 +93,8 @@ func (m *lockStateMachine) ask(now time.Duration, i int) {
 		heldFor = max(m.ballot.deadline()-m.ballot.stopBudget-now, 0)
 		limit = max(min(limit, heldFor), time.Millisecond)
 	}
-	t.pending, t.fence = true, m.ballot.proposal
+	t.pending = true
+	t.fence = m.ballot.proposal
 	m.send(now, i, limit, Request{
 		Op: OpTake, Token: m.token, TTL: m.servers.opt.TTL, Fence: m.ballot.proposal,
 		Fresh:    !t.mayHold(),
@@ -97,7 +105,7 @@ func (m *lockStateMachine) ask(now time.Duration, i int) {
 }
 
 func (m *lockStateMachine) askAll(now time.Duration) {
-	for i := range m.peers {
+	for i := range m.nodes {
 		m.ask(now, i)
 	}
 }
@@ -105,20 +113,20 @@ func (m *lockStateMachine) askAll(now time.Duration) {
 // askAgain sends a take to node i because the state of the node has changed. If another take is
 // under way, its reply may be out of date, so askAgain sends a new one after the reply.
 func (m *lockStateMachine) askAgain(now time.Duration, i int) {
-	t := &m.peers[i].take
+	t := &m.nodes[i].take
 	t.again = t.pending
 	m.ask(now, i)
 }
 
 func (m *lockStateMachine) probe(now time.Duration, i int) {
-	if p := &m.peers[i]; !p.probing {
-		p.probing = true
+	if node := &m.nodes[i]; !node.probing {
+		node.probing = true
 		m.send(now, i, m.servers.opt.NodeTimeout, Request{Op: OpProbe, TTL: m.servers.opt.TTL})
 	}
 }
 
 func (m *lockStateMachine) probeAll(now time.Duration) {
-	for i := range m.peers {
+	for i := range m.nodes {
 		m.probe(now, i)
 	}
 }
@@ -140,15 +148,19 @@ func (m *lockStateMachine) onReply(now time.Duration, e event) {
 	} else {
 		m.servers.answered(i, m.keys.Fence, e.sent.at, now, e.reply)
 	}
-	if o := e.reply.Owner; o != "" && (o == m.token || m.peers[i].releaseOf(o) >= 0) {
-		e.reply.Owner, e.reply.PTTL = "", 0 // this process will release this key itself
+	owner := e.reply.Owner
+	ownToken := owner == m.token || m.nodes[i].releaseOf(owner) >= 0
+	if owner != "" && ownToken {
+		// This process will release the key itself, so it must not wait for the key to expire.
+		e.reply.Owner = ""
+		e.reply.PTTL = 0
 	}
 	switch e.sent.request.Op {
 	case OpRelease:
 		m.onReleaseReply(now, e)
 		return
 	case OpProbe:
-		m.peers[i].probing = false
+		m.nodes[i].probing = false
 	case OpTake:
 		if e.sent.request.Token == m.token {
 			m.onTakeReply(now, e)
@@ -156,12 +168,12 @@ func (m *lockStateMachine) onReply(now time.Duration, e event) {
 			m.onOldTakeReply(now, e)
 		}
 	}
-	m.updatePeer(now, e)
+	m.updateNodeView(now, e)
 }
 
 // onTakeReply counts the reply to a take of the current token, and sends another take if necessary.
 func (m *lockStateMachine) onTakeReply(now time.Duration, e event) {
-	t := &m.peers[e.sent.node].take
+	t := &m.nodes[e.sent.node].take
 	t.store(e.reply, e.err)
 	again := t.again
 	t.again = false
@@ -184,15 +196,17 @@ func (m *lockStateMachine) refusedNeedlessly(now time.Duration, e event) bool {
 		m.servers.histories[e.sent.node].mature(now, m.servers.opt.Quarantine)
 }
 
-// updatePeer stores what a reply shows about the lock. This includes replies to requests for an old
+// updateNodeView stores what a reply shows about the lock. This includes replies to requests for an old
 // token.
-func (m *lockStateMachine) updatePeer(now time.Duration, e event) {
-	i, r := e.sent.node, e.reply
-	p := &m.peers[i]
-	if p.err == nil && e.err != nil {
-		p.failingSince = now
+func (m *lockStateMachine) updateNodeView(now time.Duration, e event) {
+	i := e.sent.node
+	r := e.reply
+	node := &m.nodes[i]
+	if node.err == nil && e.err != nil {
+		node.failingSince = now
 	}
-	p.heardAt, p.err = now, e.err
+	node.heardAt = now
+	node.err = e.err
 	if e.err != nil {
 		return // the last reply stays valid (rule 7)
 	}
@@ -202,47 +216,58 @@ func (m *lockStateMachine) updatePeer(now time.Duration, e event) {
 	if h := m.secondHolder(); h != nil {
 		h.observe(now, i, r)
 	}
-	p.record = r.Record
-	if r.Owner != p.owner {
-		m.wasHolder = m.wasHolder && (r.Owner == "" || p.owner == "") // else there was another hand-over
-		p.owner, p.ownerSince, p.conflict = r.Owner, now, m.servers.conflict(r.Owner)
+	node.record = r.Record
+	if r.Owner != node.owner {
+		anotherHandOver := r.Owner != "" && node.owner != ""
+		if anotherHandOver {
+			m.wasHolder = false
+		}
+		node.owner = r.Owner
+		node.ownerSince = now
+		node.settingsConflict = m.servers.settingsConflict(r.Owner)
 	}
-	p.seen, p.inQuarantine, p.neverExpires, p.freeAt = true, r.InQuarantine, false, now
+	node.seen = true
+	node.inQuarantine = r.InQuarantine
+	node.neverExpires = false
+	node.freeAt = now
 	switch {
 	case r.Outcome == Held && r.PTTL == NoExpiry:
-		p.neverExpires, p.freeAt, p.err = true, now+m.servers.opt.TTL, m.neverExpires(i)
+		node.neverExpires = true
+		node.freeAt = now + m.servers.opt.TTL
+		node.err = m.neverExpiresError(i)
 	case r.Outcome == Held:
-		p.freeAt = now + r.PTTL + time.Millisecond // the key expires within a millisecond after its PTTL
+		node.freeAt = now + r.PTTL + time.Millisecond // the key expires within a millisecond after its PTTL
 	}
-	p.expires = p.freeAt
+	node.expires = node.freeAt
 	// If a key with this candidate's identity expires, an earlier process of it has crashed. Another
 	// candidate should acquire the lease, because the cause of the crash may still exist. The delay
 	// ends with the key, so a live process with the same identity causes none.
 	if info, _ := ParseToken(r.Owner); info.Identity != "" && info.Identity == m.servers.info.Identity {
-		p.freeAt += m.servers.opt.TTL / 20
+		node.freeAt += m.servers.opt.TTL / 20
 	}
 	if r.InQuarantine {
-		p.freeAt = max(p.freeAt, now+m.servers.histories[i].matureIn(now, m.servers.opt.Quarantine))
+		node.freeAt = max(node.freeAt, now+m.servers.histories[i].matureIn(now, m.servers.opt.Quarantine))
 	}
 }
 
-func (m *lockStateMachine) neverExpires(i int) error {
+func (m *lockStateMachine) neverExpiresError(i int) error {
 	return fmt.Errorf("node %s: key %q never expires: no Redlock client leaves such a key: "+
 		"find out what wrote it, and delete it if nothing holds the lock", m.servers.names[i], m.keys.Lock)
 }
 
 // topOwner returns the token in the last reply of most nodes, and the number of these nodes.
 func (m *lockStateMachine) topOwner() (owner string, nodes int) {
-	return m.mostFrequent(func(p *peer) string { return p.owner })
+	return m.mostFrequent(func(node *nodeView) string { return node.owner })
 }
 
 // mostFrequent returns the most frequent token, and how many nodes have it. named returns the token
 // of one node.
-func (m *lockStateMachine) mostFrequent(named func(*peer) string) (owner string, nodes int) {
-	for i := range m.peers {
-		o := named(&m.peers[i])
-		if n := m.count(func(p *peer) bool { return named(p) == o }); o != "" && n > nodes {
-			owner, nodes = o, n
+func (m *lockStateMachine) mostFrequent(named func(*nodeView) string) (owner string, nodes int) {
+	for i := range m.nodes {
+		o := named(&m.nodes[i])
+		if n := m.count(func(node *nodeView) bool { return named(node) == o }); o != "" && n > nodes {
+			owner = o
+			nodes = n
 		}
 	}
 	return owner, nodes
@@ -250,14 +275,14 @@ func (m *lockStateMachine) mostFrequent(named func(*peer) string) (owner string,
 
 // nodesWith counts the nodes with this token in their last reply.
 func (m *lockStateMachine) nodesWith(owner string) int {
-	return m.count(func(p *peer) bool { return p.owner == owner })
+	return m.count(func(node *nodeView) bool { return node.owner == owner })
 }
 
 // count returns the number of nodes that meet a condition.
-func (m *lockStateMachine) count(is func(*peer) bool) int {
+func (m *lockStateMachine) count(is func(*nodeView) bool) int {
 	n := 0
-	for i := range m.peers {
-		if is(&m.peers[i]) {
+	for i := range m.nodes {
+		if is(&m.nodes[i]) {
 			n++
 		}
 	}
