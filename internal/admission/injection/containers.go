@@ -12,7 +12,7 @@ import (
 func (i *injector) wantedContainers() []corev1.Container {
 	var wanted []corev1.Container
 	if i.Exec && !i.sidecarInstalls() {
-		wanted = append(wanted, i.install())
+		wanted = append(wanted, i.installerContainer())
 	}
 	if i.Forwards() {
 		return append(wanted, i.forwarder(), withForwarder(i.sidecar(), i.Leaving))
@@ -27,9 +27,10 @@ func (i *injector) addContainers() {
 	for n := range wanted {
 		i.adaptToMesh(&wanted[n])
 	}
+	// The webhook may have run before, and other webhooks may have changed its containers since.
 	i.written = keepChanges(i.Pod, wanted)
 	i.Pod.Spec.InitContainers = slices.DeleteFunc(i.Pod.Spec.InitContainers, podview.IsAdded)
-	without := containerRequests(i.Pod)
+	requestsOfOthers := containerRequests(i.Pod)
 	i.Pod.Spec.InitContainers = append(i.Pod.Spec.InitContainers, wanted...)
-	i.fitPodResources(without)
+	i.fitPodResources(requestsOfOthers)
 }

@@ -30,7 +30,7 @@ func isCopy(pod *corev1.Pod) bool {
 	switch {
 	case !injected || podview.Owner(pod) != nil:
 		return false
-	case pod.Labels[annotations.Injected] == "":
+	case pod.Labels[annotations.Injected] == "": // the copy has kept the annotations, but not the labels
 		return true
 	}
 	ownStatus := status.Pod == podview.NameOf(pod) || generatedFrom(status.Pod, pod.Name)

@@ -36,7 +36,8 @@ func (i *injector) endEnv() (env []corev1.EnvVar) {
 	if i.PreStop {
 		env = append(env, corev1.EnvVar{Name: variables.PreStop, Value: annotations.True})
 	}
-	if i.OnDelete == annotations.OnDeleteStepDown && !i.Leaving.StepsDown {
+	hookPauses := i.OnDelete == annotations.OnDeleteStepDown && !i.Leaving.StepsDown
+	if hookPauses {
 		env = append(env, corev1.EnvVar{Name: variables.Retire, Value: annotations.True})
 	}
 	return env

@@ -16,7 +16,7 @@ import (
 // need a Kubernetes version later than 1.30.
 const installer = "/podlease-exec"
 
-func (i *injector) install() corev1.Container {
+func (i *injector) installerContainer() corev1.Container {
 	return corev1.Container{
 		Name:                     podview.InstallerName,
 		Image:                    i.settings.ToolImage,
@@ -35,22 +35,22 @@ func (i *injector) install() corev1.Container {
 func (i *injector) wrapCommand() {
 	guard := []string{podview.ToolPath, "exec", "--sidecar=" + i.url(), "--wait=" + i.Set.Wait, "--"}
 	i.App.Command = slices.Concat(guard, i.Command)
-	i.nameLogLevel()
-	i.nameStopSignal()
+	i.passLogLevel()
+	i.passStopSignal()
 	i.wrapProbes()
 	mountTool(i.App)
 	i.Explain("command of container %s runs under podlease exec", i.App.Name)
 }
 
-// nameLogLevel gives podlease exec the sidecar's level, unless the container has its own.
-func (i *injector) nameLogLevel() {
-	level := i.Set.Value(annotations.LogLevel)
-	if level != "" && !slices.ContainsFunc(i.App.Env, func(e corev1.EnvVar) bool { return e.Name == variables.LogLevel }) {
-		i.App.Env = append(i.App.Env, corev1.EnvVar{Name: variables.LogLevel, Value: level})
+// passLogLevel gives podlease exec the sidecar's level, unless the container has its own.
+func (i *injector) passLogLevel() {
+	if level := i.Set.Value(annotations.LogLevel); level != "" {
+		defaultVariable(i.App, variables.LogLevel, level)
 	}
 }
 
-func (i *injector) nameStopSignal() {
+// passStopSignal gives podlease exec the signal of the annotation, or else that of the container.
+func (i *injector) passStopSignal() {
 	name := i.Set.Value(annotations.StopSignal)
 	if l := i.App.Lifecycle; name == "" && l != nil && l.StopSignal != nil {
 		name = string(*l.StopSignal)

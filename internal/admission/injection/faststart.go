@@ -16,7 +16,8 @@ import (
 // Another sidecar image may be older, and another tool image is the user's choice.
 func (i *injector) sidecarInstalls() bool {
 	s := i.settings
-	return i.Exec && s.imageHasVersion() && s.ToolImage == strings.Replace(s.Image, "-sidecar:", ":", 1)
+	sameRelease := s.ToolImage == strings.Replace(s.Image, "-sidecar:", ":", 1)
+	return i.Exec && s.imageHasVersion() && sameRelease
 }
 
 // startQuickly makes the sidecar copy podlease exec, and replaces its startup probe with a hook. After

@@ -3,7 +3,6 @@ package injection
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -41,7 +40,7 @@ func (i *injector) forwarder() corev1.Container {
 	if level := i.Set.Value(annotations.LogLevel); level != "" {
 		c.Args = append(c.Args, "--log-level="+level)
 	}
-	var shared []string
+	var shared []string // ports at which a standby's forwarder also takes the app's own number (rule 27)
 	for _, r := range i.Routes {
 		if r.Sharing.Tried() {
 			shared = append(shared, r.Name)
@@ -63,9 +62,7 @@ func (i *injector) maxConnections() int64 {
 // withForwarder makes the sidecar work with the Pod's forwarder.
 func withForwarder(sidecar corev1.Container, l podplan.Leaving) corev1.Container {
 	sidecar.Args = append(sidecar.Args, "--forward")
-	if ip := podIP(); !slices.ContainsFunc(sidecar.Env, func(e corev1.EnvVar) bool { return e.Name == ip.Name }) {
-		sidecar.Env = append(sidecar.Env, ip)
-	}
+	defaultPodIP(&sidecar)
 	set := func(name, value string) {
 		sidecar.Env = append(sidecar.Env, corev1.EnvVar{Name: name, Value: value})
 	}
@@ -81,11 +78,12 @@ func withForwarder(sidecar corev1.Container, l podplan.Leaving) corev1.Container
 	return sidecar
 }
 
-// delayServers lets the forwarder stop passing connections before the app gets SIGTERM. Otherwise
-// the app would reset those that it has not answered yet.
-func (i *injector) delayServers() {
+// addPreStopSleep lets the forwarder stop passing connections before the app gets SIGTERM. Otherwise
+// the app would reset those that it has not answered yet. A container keeps its own preStop hook.
+func (i *injector) addPreStopSleep() {
 	grace := i.Pod.Spec.TerminationGracePeriodSeconds
-	if !i.Forwards() || i.OnDelete == annotations.OnDeleteRetire || grace != nil && *grace <= podplan.HeadStart {
+	sleepFillsGrace := grace != nil && *grace <= podplan.HeadStart
+	if !i.Forwards() || i.OnDelete == annotations.OnDeleteRetire || sleepFillsGrace {
 		return
 	}
 	for _, name := range podplan.OwnContainers(i.Pod) { // the port's container may be a proxy for another one

@@ -18,13 +18,14 @@ func flagOf(r podplan.Route) string {
 	return "--port=" + port.String()
 }
 
-// moveName gives the name of a forwarded port to the forwarder's number, so that Services and the
+// movePortName gives the name of a forwarded port to the forwarder's number, so that Services and the
 // port's hostPort lead to the forwarder. The port stays in its container: before Kubernetes 1.33, a
 // Service finds no name in a native sidecar (kubernetes/kubernetes#128850).
-func (i *injector) moveName(r podplan.Route) {
+func (i *injector) movePortName(r podplan.Route) {
 	i.Explain("port %s: the forwarder listens on %d, and the app on %d", r.Name, r.Listen, r.App)
 	c, port := podplan.NamedPort(i.Pod, r.Name)
 	port.ContainerPort = r.Listen
+	// Probes and hooks must still reach the app of this Pod, so they get its number.
 	for _, target := range kubeletTargets(c) {
 		if *target == intstr.FromString(r.Name) {
 			*target = intstr.FromInt32(r.App)

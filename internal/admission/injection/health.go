@@ -29,7 +29,8 @@ func (i *injector) requiredProbe() string {
 // appHealth returns the value of the sidecar's --app-health, or an empty string.
 func (i *injector) appHealth() string {
 	h := i.Set.AppHealth
-	if isAddress := !annotations.FollowsProbes(h) && h != annotations.Off; isAddress && !i.Exec {
+	isAddress := !annotations.FollowsProbes(h) && h != annotations.Off
+	if isAddress && !i.Exec {
 		return h
 	}
 	address := i.requiredProbe()
@@ -45,7 +46,8 @@ func (i *injector) healthEnv() (env []corev1.EnvVar) {
 		spec := podview.SpecOf(i.App, i.appProbe())
 		spec.From = i.probeSources()
 		if i.Exec && i.Set.AppHealth != annotations.AppHealthStrict {
-			spec.Lenient, spec.Liveness = true, i.App.LivenessProbe != nil
+			spec.Lenient = true
+			spec.Liveness = i.App.LivenessProbe != nil
 		}
 		if i.requiredProbe() != "" {
 			spec.URL = "" // --app-health has it
@@ -63,6 +65,7 @@ func (i *injector) healthEnv() (env []corev1.EnvVar) {
 	return append(env, podIP())
 }
 
+// probeSources returns the source addresses from which the sidecar's probes bypass the mesh, if any.
 func (i *injector) probeSources() []netip.Addr {
 	if i.runsAsProxy() {
 		return i.redirect.directFrom
@@ -73,7 +76,10 @@ func (i *injector) probeSources() []netip.Addr {
 // canBeUnready reports whether the kubelet may call a container unready. With podlease exec, that
 // is so for each container but the app: its probes pass on a standby, but it may still crash.
 func (i *injector) canBeUnready(c *corev1.Container) bool {
-	return c.ReadinessProbe != nil || c.StartupProbe != nil || i.Exec && c.Name != i.App.Name
+	if c.ReadinessProbe != nil || c.StartupProbe != nil {
+		return true
+	}
+	return i.Exec && c.Name != i.App.Name
 }
 
 // verdicts names the containers for which the kubelet's verdict on readiness counts.
@@ -83,10 +89,10 @@ func (i *injector) verdicts() (v podview.Verdicts) {
 	}
 	var always []string
 	for _, c := range podview.OtherContainers(i.Pod) {
-		probed := c.Name == i.App.Name && podview.SpecOf(c, i.appProbe()).URL != ""
+		sidecarProbes := c.Name == i.App.Name && podview.SpecOf(c, i.appProbe()).URL != ""
 		switch {
-		case probed && i.Exec: // podlease exec reports an exit
-		case probed && c.StartupProbe == nil:
+		case sidecarProbes && i.Exec: // podlease exec reports an exit
+		case sidecarProbes && c.StartupProbe == nil:
 			v.AfterRestart = c.Name
 		case i.canBeUnready(c):
 			always = append(always, c.Name)

@@ -69,43 +69,42 @@ func refusal(errs field.ErrorList) error {
 	return fmt.Errorf("podlease: %w", errs.ToAggregate())
 }
 
-// injector carries out a plan on the plan's copy of the Pod.
+// injector carries out a plan on the plan's copy of the Pod. In the plan, Set has the values of the
+// annotations, App is the app's container, and Exec says that its command runs under podlease exec.
 type injector struct {
 	*podplan.Plan
 	settings    Settings
 	limitRanges []*corev1.LimitRange
 
-	written    string // see podview.Status
-	meshBypass bool   // see podview.Status
+	written    string // checksums of the wanted fields, for the next call of the webhook
+	meshBypass bool   // podlease has excluded the sidecar's port from the mesh's redirect
 	redirect   redirect
 }
 
 func (i *injector) run() Result {
 	for _, r := range i.Routes {
-		i.moveName(r) // before other steps read the probes
+		i.movePortName(r) // before other steps read the probes
 		i.followInMesh(r)
 	}
 	if i.Command != nil {
 		i.wrapCommand()
 	}
-	i.markCopy()
-	i.delayServers()
-	i.bypassMesh()
+	i.markCopy() // reads the old status annotation, which addMetadata replaces
+	i.addPreStopSleep()
+	i.bypassMesh() // before the containers, because the mesh decides their user ID and probes
 	i.addContainers()
 	i.addVolumes()
 	i.addURL()
 	i.addGates()
 	i.addMetadata()
-	i.describeNodes()
+	i.addRedisLabels() // reads --redis from the sidecar that was just added
 	return Result{Pod: i.Pod, Lock: i.Lock, Reasons: i.Reasons, Warnings: i.Warnings}
 }
 
 // addURL gives the other containers the address of the sidecar, unless they already have one.
 func (i *injector) addURL() {
 	for _, c := range podview.OtherContainers(i.Pod) {
-		if !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == variables.URL }) {
-			c.Env = append(c.Env, corev1.EnvVar{Name: variables.URL, Value: i.url()})
-		}
+		defaultVariable(c, variables.URL, i.url())
 	}
 }
 
@@ -118,11 +117,16 @@ func (i *injector) addGates() {
 	}
 	// A standby is Ready although it does not run the command. Without this gate, a rollout would
 	// not notice that the new revision's command fails.
-	if o := podview.Owner(i.Pod); i.Exec && o != nil &&
-		(podview.IsKind(o, "apps", "ReplicaSet") || podview.IsKind(o, "apps", "StatefulSet") ||
-			podview.IsKind(o, "apps", "DaemonSet")) {
+	if i.Exec && i.ownedBy("ReplicaSet", "StatefulSet", "DaemonSet") {
 		i.addGate(annotations.CommandWorks)
 	}
+}
+
+// ownedBy reports whether the Pod's owner has one of these kinds of the API group apps.
+func (i *injector) ownedBy(kinds ...string) bool {
+	owner := podview.Owner(i.Pod)
+	ownerIs := func(kind string) bool { return podview.IsKind(owner, "apps", kind) }
+	return owner != nil && slices.ContainsFunc(kinds, ownerIs)
 }
 
 func (i *injector) addGate(condition corev1.PodConditionType) {
@@ -132,12 +136,15 @@ func (i *injector) addGate(condition corev1.PodConditionType) {
 	}
 }
 
+// addMetadata describes the injection for the controller and the tool, and labels the Pod as a standby.
 func (i *injector) addMetadata() {
+	// An older sidecar may ignore the annotations priority-limit and conflict.
+	followsAnnotations := i.settings.imageHasVersion()
 	raw := mustJSON(podview.Status{
-		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: i.settings.imageHasVersion(),
+		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: followsAnnotations,
 		Pod: podview.NameOf(i.Pod), UnstableName: i.UnstableName, MeshBypass: i.meshBypass, Written: i.written,
 		Lock: i.Lock, Quorum: i.Set.Quorum, Fencing: i.Set.Fencing, App: i.AppName(), Verdicts: i.verdicts(),
-		Mode: i.Mode, Conflict: i.settings.imageHasVersion(),
+		Mode: i.Mode, Conflict: followsAnnotations,
 	})
 	i.Pod.Annotations = with(i.Pod.Annotations, annotations.Status, string(raw))
 	i.Pod.Annotations = with(i.Pod.Annotations, annotations.Lock, i.Lock)

@@ -36,8 +36,12 @@ func jsonVariable(c *corev1.Container, name string) []byte {
 // the app, and would require a gRPC probe that only ranks the candidates.
 func originalProbe(pod *corev1.Pod, p *corev1.Probe) *corev1.Probe {
 	proxy := cmp.Or(podview.Named(pod.Spec.Containers, istioProxy), podview.Named(pod.Spec.InitContainers, istioProxy))
+	mayBeRewritten := proxy != nil && p != nil && p.HTTPGet != nil
+	if !mayBeRewritten {
+		return p
+	}
 	var byPath map[string]corev1.ProbeHandler
-	if p == nil || p.HTTPGet == nil || proxy == nil || json.Unmarshal(jsonVariable(proxy, istioProbes), &byPath) != nil {
+	if json.Unmarshal(jsonVariable(proxy, istioProbes), &byPath) != nil {
 		return p
 	}
 	original := *p
@@ -49,9 +53,11 @@ func originalProbe(pod *corev1.Pod, p *corev1.Probe) *corev1.Probe {
 // pass strict mTLS, and the port stays in the mesh. The proxy must be a native sidecar.
 func probeThroughIstio(pod *corev1.Pod, c *corev1.Container) {
 	proxy := podview.Named(pod.Spec.InitContainers, istioProxy)
+	if proxy == nil || pod.Annotations["sidecar.istio.io/rewriteAppHTTPProbers"] == "false" {
+		return
+	}
 	var byPath map[string]json.RawMessage
-	if proxy == nil || pod.Annotations["sidecar.istio.io/rewriteAppHTTPProbers"] == "false" ||
-		json.Unmarshal(jsonVariable(proxy, istioProbes), &byPath) != nil || byPath == nil {
+	if json.Unmarshal(jsonVariable(proxy, istioProbes), &byPath) != nil || byPath == nil {
 		return
 	}
 	port, known := istioStatusPort(pod, proxy)
@@ -66,7 +72,8 @@ func probeThroughIstio(pod *corev1.Pod, c *corev1.Container) {
 		}
 		path := "/app-health/" + c.Name + "/" + kind
 		byPath[path] = mustJSON(corev1.Probe{ProbeHandler: p.ProbeHandler, TimeoutSeconds: p.TimeoutSeconds})
-		p.HTTPGet.Path, p.HTTPGet.Port = path, port
+		p.HTTPGet.Path = path
+		p.HTTPGet.Port = port
 	}
 	variable := corev1.EnvVar{Name: istioProbes, Value: string(mustJSON(byPath))}
 	others := slices.DeleteFunc(proxy.Env, func(e corev1.EnvVar) bool { return e.Name == istioProbes })
@@ -79,8 +86,7 @@ func istioStatusPort(pod *corev1.Pod, proxy *corev1.Container) (port intstr.IntO
 	config := struct {
 		StatusPort int `json:"statusPort"`
 	}{StatusPort: 15020}
-	if !slices.ContainsFunc(proxy.Env, func(e corev1.EnvVar) bool { return e.Name == variable }) ||
-		json.Unmarshal(jsonVariable(proxy, variable), &config) != nil {
+	if !hasVariable(proxy.Env, variable) || json.Unmarshal(jsonVariable(proxy, variable), &config) != nil {
 		return port, false
 	}
 	port = intstr.Parse(cmp.Or(pod.Annotations["status.sidecar.istio.io/port"], strconv.Itoa(config.StatusPort)))
@@ -93,7 +99,9 @@ func istioIncludeArg(pod *corev1.Pod) *string { return argOf(pod, "istio-init", 
 func istioIgnores(pod *corev1.Pod, port string) bool {
 	included, limited := pod.Annotations[istioIncludeKey]
 	if arg := istioIncludeArg(pod); arg != nil {
-		included, limited = *arg, true
+		included = *arg
+		limited = true
 	}
-	return limited && !hasPort(included, port) || pod.Annotations["sidecar.istio.io/interceptionMode"] == "NONE"
+	leftOut := limited && !hasPort(included, port)
+	return leftOut || pod.Annotations["sidecar.istio.io/interceptionMode"] == "NONE"
 }

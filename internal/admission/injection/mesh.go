@@ -58,11 +58,11 @@ var meshes = []mesh{
 // redirect is what a Pod shows of its mesh. The zero value means no mesh.
 type redirect struct {
 	mesh // zero if podlease does not know the mesh
-	// cause names the container that redirects connections, or that gets them.
-	cause string
-	// ordinary means that the proxy is no native sidecar, so it starts after podlease's containers
+	// container names the one that redirects connections, or that gets them.
+	container string
+	// startsLate means that the proxy is no native sidecar, so it starts after podlease's containers
 	// and ends before them.
-	ordinary bool
+	startsLate bool
 	// user is the proxy's user ID, whose connections the mesh does not redirect. It is 0 if unknown.
 	user int64
 }
@@ -71,17 +71,18 @@ func redirectOf(pod *corev1.Pod) redirect {
 	several := len(pod.Spec.Containers) > 1 // a proxy alone is a gateway, and has no redirect
 	for _, m := range meshes {
 		if c := podview.Named(pod.Spec.Containers, m.proxy); c != nil && several {
-			return redirect{mesh: m, cause: m.proxy, ordinary: true, user: userOf(c)}
+			return redirect{mesh: m, container: m.proxy, startsLate: true, user: userOf(c)}
 		}
-		if podview.Named(pod.Spec.InitContainers, m.proxy) != nil ||
-			m.optInKey != "" && cmp.Or(pod.Labels[m.optInKey], pod.Annotations[m.optInKey]) == m.optInValue {
-			return redirect{mesh: m, cause: m.proxy}
+		asksForProxy := m.optInKey != "" && cmp.Or(pod.Labels[m.optInKey], pod.Annotations[m.optInKey]) == m.optInValue
+		if asksForProxy || podview.Named(pod.Spec.InitContainers, m.proxy) != nil {
+			return redirect{mesh: m, container: m.proxy}
 		}
 	}
+	// An unknown mesh needs an init container that can redirect, and a container that can be its proxy.
 	others := slices.DeleteFunc(slices.Clone(pod.Spec.InitContainers), podview.IsAdded)
 	native := slices.ContainsFunc(others, func(c corev1.Container) bool { return podview.IsNativeSidecar(&c) })
 	if n := slices.IndexFunc(others, mayRedirect); n >= 0 && (several || native) {
-		return redirect{cause: others[n].Name, ordinary: several}
+		return redirect{container: others[n].Name, startsLate: several}
 	}
 	return redirect{}
 }
@@ -89,10 +90,17 @@ func redirectOf(pod *corev1.Pod) redirect {
 // mayRedirect reports whether an init container has the right to redirect connections. Many charts
 // have a privileged one that only runs sysctl.
 func mayRedirect(c corev1.Container) bool {
-	sc, line := c.SecurityContext, strings.Join(slices.Concat(c.Command, c.Args), " ")
+	sc := c.SecurityContext
+	if sc == nil {
+		return false
+	}
+	if sc.Capabilities != nil && slices.Contains(sc.Capabilities.Add, "NET_ADMIN") {
+		return true
+	}
+	line := strings.Join(slices.Concat(c.Command, c.Args), " ")
 	tunesKernel := strings.Contains(line, "sysctl") && !strings.Contains(line, "tables")
-	return sc != nil && (sc.Privileged != nil && *sc.Privileged && !tunesKernel ||
-		sc.Capabilities != nil && slices.Contains(sc.Capabilities.Add, "NET_ADMIN"))
+	privileged := sc.Privileged != nil && *sc.Privileged
+	return privileged && !tunesKernel
 }
 
 func userOf(c *corev1.Container) int64 {
@@ -119,8 +127,10 @@ func argOf(pod *corev1.Pod, container, flag string) *string {
 }
 
 func (m mesh) excludes(pod *corev1.Pod, port string) bool {
-	return hasPort(pod.Annotations[m.excludeKey]+","+*m.excludeArg(pod), port) ||
-		m.proxy == istioProxy && istioIgnores(pod, port)
+	if hasPort(pod.Annotations[m.excludeKey]+","+*m.excludeArg(pod), port) {
+		return true
+	}
+	return m.proxy == istioProxy && istioIgnores(pod, port)
 }
 
 // hasPort reads a list such as "80,8000-9000" or "*".
@@ -131,7 +141,8 @@ func hasPort(list, port string) bool {
 	}
 	return slices.ContainsFunc(portsIn(list), func(item string) bool {
 		first, last, _ := strings.Cut(item, "-")
-		return item == "*" || number(first) <= number(port) && number(port) <= number(cmp.Or(last, first))
+		inRange := number(first) <= number(port) && number(port) <= number(cmp.Or(last, first))
+		return item == "*" || inRange
 	})
 }
 
@@ -140,21 +151,24 @@ func portsIn(list string) []string { return strings.Fields(strings.ReplaceAll(li
 // MeshFindings says what the user may have to set in the mesh of an injected Pod. podlease cannot
 // see the mesh's policies, so a finding may not apply.
 func MeshFindings(pod *corev1.Pod, services ...*corev1.Service) []podplan.Finding {
-	r, port := redirectOf(pod), podsettings.ValueIn(pod.Annotations, annotations.HTTPPort)
+	r := redirectOf(pod)
+	port := podsettings.ValueIn(pod.Annotations, annotations.HTTPPort)
 	var out []podplan.Finding
-	if r.cause != "" && !r.excludes(pod, port) {
+	if r.container != "" && !r.excludes(pod, port) {
 		out = podplan.Found(podplan.MeshRedirect,
 			fmt.Sprintf("add %s to %s", port, cmp.Or(r.excludeKey, "the excluded inbound ports")),
 			"if container %s belongs to a mesh with strict mTLS, podlease status and direct probes cannot reach the sidecar",
-			r.cause)
+			r.container)
 	}
-	if r.ordinary && (r.user == 0 || r.user != userOf(podview.Named(pod.Spec.InitContainers, podview.ContainerName))) {
+	sidecar := podview.Named(pod.Spec.InitContainers, podview.ContainerName)
+	runsAsProxy := r.user != 0 && r.user == userOf(sidecar)
+	if r.startsLate && !runsAsProxy {
 		out = append(out, podplan.Found(podplan.MeshRedirect,
 			"run the proxy as a native sidecar, or exclude the outbound ports of Redis and the API server",
 			"if container %s sends outbound connections through a proxy, a deleted Pod cannot release its lease",
-			r.cause)...)
+			r.container)...)
 	}
-	if r.cause == "" {
+	if r.container == "" {
 		return out
 	}
 	for _, route := range podplan.OutlineOf(pod).Routes {

@@ -18,10 +18,13 @@ import (
 // Any other Pod works with its mesh as it is, and its clients or Redis may rely on the mesh's mTLS.
 func (i *injector) bypassMesh() {
 	i.redirect = redirectOf(i.Pod)
-	m, port := i.redirect.mesh, strconv.Itoa(int(i.Set.HTTPPort))
+	m := i.redirect.mesh
+	port := strconv.Itoa(int(i.Set.HTTPPort))
 	earlier, _ := podview.ReadStatus(i.Pod.Annotations)
-	allowed := m.setup != "" && i.redirect.ordinary && i.Set.Value(annotations.MeshBypass) != annotations.Off
-	i.meshBypass = allowed && (earlier.MeshBypass || !m.excludes(i.Pod, port))
+	allowed := m.setup != "" && i.redirect.startsLate && i.Set.Value(annotations.MeshBypass) != annotations.Off
+	// In a second call, the exclusion may be that of the first.
+	excludedByUser := m.excludes(i.Pod, port) && !earlier.MeshBypass
+	i.meshBypass = allowed && !excludedByUser
 	if !i.meshBypass {
 		return
 	}
@@ -55,7 +58,7 @@ func (i *injector) adaptToMesh(c *corev1.Container) {
 		c.SecurityContext.RunAsUser = new(i.redirect.user)
 	}
 	// The proxy starts only after the startup probe has passed, and that probe may need the proxy.
-	if i.redirect.ordinary {
+	if i.redirect.startsLate {
 		c.StartupProbe = nil
 		if c.LivenessProbe != nil {
 			c.LivenessProbe.InitialDelaySeconds = startSeconds

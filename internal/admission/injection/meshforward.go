@@ -88,10 +88,10 @@ func (r redirect) forwarderFindings(
 ) []podplan.Finding {
 	out := podplan.Found(podplan.MeshRedirect,
 		fmt.Sprintf("add %d to them, and allow only the workload's own identity at %d", route.Listen, route.Peer),
-		"if the mesh of container %s has policies for port %d, they do not cover the forwarder", r.cause, route.App)
+		"if the mesh of container %s has policies for port %d, they do not cover the forwarder", r.container, route.App)
 	if r.excludes(pod, portText(route.App)) && !r.excludes(pod, portText(route.Listen)) {
 		out = append(out, podplan.Found(podplan.MeshRedirect, fmt.Sprintf("add %d to %s", route.Listen, r.excludeKey),
-			"port %d bypasses container %s, but the forwarder's port does not", route.App, r.cause)...)
+			"port %d bypasses container %s, but the forwarder's port does not", route.App, r.container)...)
 	}
 	remedy := fmt.Sprintf("list port %d in a headless Service that selects all Pods of the workload", route.Peer)
 	switch {
@@ -102,14 +102,17 @@ func (r redirect) forwarderFindings(
 			"Istio passes connections from a standby to the active Pod in clear text, or refuses them under strict mTLS")...)
 	}
 	return append(out, podplan.Found(podplan.MeshRedirect, remedy,
-		"if container %s belongs to a mesh, the hop between Pods may be clear text, or fail under strict mTLS", r.cause)...)
+		"if container %s belongs to a mesh, the hop between Pods may be clear text, or fail under strict mTLS",
+		r.container)...)
 }
 
 // announces reports whether a headless Service makes a port at the Pod's address known to a mesh.
 func announces(services []*corev1.Service, pod *corev1.Pod, port int32) bool {
 	return slices.ContainsFunc(services, func(s *corev1.Service) bool {
-		return s.Namespace == pod.Namespace && s.Spec.ClusterIP == corev1.ClusterIPNone && len(s.Spec.Selector) > 0 &&
-			labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(pod.Labels)) &&
-			slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port })
+		headless := s.Spec.ClusterIP == corev1.ClusterIPNone
+		selectsPod := s.Namespace == pod.Namespace && len(s.Spec.Selector) > 0 &&
+			labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(pod.Labels))
+		listsPort := slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port })
+		return headless && selectsPod && listsPort
 	})
 }

@@ -27,16 +27,18 @@ func (i *injector) wrapProbes() {
 	for _, c := range i.ownContainers() {
 		// The kubelet counts the time to start from the start of the container, but on a standby the
 		// command starts much later.
-		liveness, startup := time.Duration(podview.StartupSeconds(c))*time.Second, time.Duration(0)
-		if c != i.App {
+		liveness := time.Duration(podview.StartupSeconds(c)) * time.Second
+		startup := time.Duration(0)
+		if c != i.App { // it may need the app, so it also gets the time of the app's start
 			liveness += appStart
 			startup = liveness
 		}
 		i.wrapProbe(c, c.LivenessProbe, graceFlag(liveness))
 		i.wrapProbe(c, c.StartupProbe, graceFlag(startup)) // only the readiness probe lacks this flag
 		i.wrapReadiness(c)
-		if c != i.App && slices.ContainsFunc([]*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe}, wrapped) {
-			setVariable(c, variables.RoleFrom, i.url())
+		runsTool := wrapped(c.StartupProbe) || wrapped(c.ReadinessProbe) || wrapped(c.LivenessProbe)
+		if c != i.App && runsTool {
+			defaultVariable(c, variables.RoleFrom, i.url())
 			mountTool(c)
 		}
 	}
@@ -46,14 +48,14 @@ func (i *injector) wrapProbes() {
 // stayReadyDuringStart protects the old Pods of a DaemonSet. It replaces an unready old Pod at once,
 // even if that Pod only starts its command again after a failed trial.
 func (i *injector) stayReadyDuringStart() {
-	o := podview.Owner(i.Pod)
 	for _, c := range i.ownContainers() {
-		if o != nil && podview.IsKind(o, "apps", "DaemonSet") && wrapped(c.ReadinessProbe) {
-			setVariable(c, variables.StartLimit, min(podplan.StartLimit(i.Pod), 24*time.Hour).String())
+		if i.ownedBy("DaemonSet") && wrapped(c.ReadinessProbe) {
+			defaultVariable(c, variables.StartLimit, min(podplan.StartLimit(i.Pod), 24*time.Hour).String())
 		}
 	}
 }
 
+// ownContainers returns the user's ordinary containers, with the app's as the last.
 func (i *injector) ownContainers() (own []*corev1.Container) {
 	for _, name := range podplan.OwnContainers(i.Pod) {
 		if name != i.App.Name {
@@ -86,26 +88,20 @@ func (i *injector) wrapReadiness(c *corev1.Container) {
 			TimeoutSeconds: 1, SuccessThreshold: 1, FailureThreshold: 3,
 		}
 	}
-	before := wrapped(c.ReadinessProbe)
+	wrappedEarlier := wrapped(c.ReadinessProbe)
 	i.wrapProbe(c, c.ReadinessProbe)
 	if !wrapped(c.ReadinessProbe) {
 		return
 	}
-	setVariable(c, variables.ReportTo, fmt.Sprintf("http://127.0.0.1:%d", i.Set.HTTPPort+1))
-	setVariable(c, variables.Container, c.Name)
+	defaultVariable(c, variables.ReportTo, fmt.Sprintf("http://127.0.0.1:%d", i.Set.HTTPPort+1))
+	defaultVariable(c, variables.Container, c.Name)
 	if len(startup) > 0 {
 		timeout := min(podview.SpecOf(c, c.StartupProbe).Timeout(), 10*time.Minute)
-		setVariable(c, variables.StartupCommand, strings.Join(startup, probe.WordSeparator))
-		setVariable(c, variables.StartupTimeout, timeout.String())
-		if !before {
+		defaultVariable(c, variables.StartupCommand, strings.Join(startup, probe.WordSeparator))
+		defaultVariable(c, variables.StartupTimeout, timeout.String())
+		if !wrappedEarlier { // a second call of the webhook must not add the time again
 			c.ReadinessProbe.TimeoutSeconds += int32(timeout.Seconds())
 		}
-	}
-}
-
-func setVariable(c *corev1.Container, name, value string) {
-	if !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name }) {
-		c.Env = append(c.Env, corev1.EnvVar{Name: name, Value: value})
 	}
 }
 
@@ -119,7 +115,8 @@ func (i *injector) podProbes() (list []probe.PodProbe) {
 				spec.InitialDelaySeconds = 0
 			}
 			spec.From = i.probeSources()
-			if wrapped(p) && (spec.URL != "" || reported) {
+			sidecarLearnsResult := spec.URL != "" || reported // it probes the URL, or the wrapper reports to it
+			if wrapped(p) && sidecarLearnsResult {
 				list = append(list, probe.PodProbe{Container: c.Name, Kind: kind, Spec: spec})
 			}
 		}
@@ -130,6 +127,7 @@ func (i *injector) podProbes() (list []probe.PodProbe) {
 	return list
 }
 
+// wrapProbe replaces a probe by a call of podlease exec probe that makes the same check.
 func (i *injector) wrapProbe(c *corev1.Container, p *corev1.Probe, flags ...string) {
 	if p == nil || podview.IsWrapped(p.ProbeHandler) {
 		return
@@ -146,16 +144,8 @@ func (i *injector) wrapProbe(c *corev1.Container, p *corev1.Probe, flags ...stri
 			command = append(command, podview.HeaderFlag+escape(header))
 		}
 		command = append(command, escape(address))
-		if ip := podIP(); !slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == ip.Name }) {
-			c.Env = append(c.Env, ip)
-		}
+		defaultPodIP(c)
 	}
 	p.ProbeHandler = corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}
 	p.TimeoutSeconds = max(p.TimeoutSeconds, timeout+podview.WrapperSeconds)
 }
-
-// podIP sets --pod-ip of the sidecar and of podlease exec probe.
-func podIP() corev1.EnvVar { return fromField(variables.PodIP, "status.podIP") }
-
-// escape keeps a text unchanged where the kubelet expands $(NAME).
-func escape(s string) string { return strings.ReplaceAll(s, "$", "$$") }

@@ -47,7 +47,8 @@ func keepChanges(pod *corev1.Pod, wanted []corev1.Container) (written string) {
 // command, the arguments, the ports, the hooks or the restart rules, because they decide whether
 // the Pod is guarded.
 func (s *checksums) merge(have, want corev1.Container) corev1.Container {
-	c, name := want, want.Name
+	c := want
+	name := want.Name
 	keep(s, name+" image", &c.Image, have.Image)
 	keep(s, name+" pull policy", &c.ImagePullPolicy, have.ImagePullPolicy)
 	keep(s, name+" resources", &c.Resources, have.Resources)
@@ -55,26 +56,30 @@ func (s *checksums) merge(have, want corev1.Container) corev1.Container {
 	s.keepProbe(name+" startup", want, &c.StartupProbe, have.StartupProbe)
 	s.keepProbe(name+" readiness", want, &c.ReadinessProbe, have.ReadinessProbe)
 	s.keepProbe(name+" liveness", want, &c.LivenessProbe, have.LivenessProbe)
-	c.Env = withOtherVariables(want.Env, have.Env, wantedBefore(s, name+" variables", want.Env))
+	c.Env = withOtherVariables(want.Env, have.Env, recordWanted(s, name+" variables", want.Env))
 	c.VolumeMounts = withOtherMounts(want.VolumeMounts, have.VolumeMounts)
 	c.ResizePolicy = have.ResizePolicy
-	if len(s.earlier) > 0 {
-		c.EnvFrom, c.VolumeDevices, c.WorkingDir = have.EnvFrom, have.VolumeDevices, have.WorkingDir
-		c.TerminationMessagePath, c.TerminationMessagePolicy = have.TerminationMessagePath, have.TerminationMessagePolicy
+	if len(s.earlier) > 0 { // the webhook has seen this very Pod before
+		c.EnvFrom = have.EnvFrom
+		c.VolumeDevices = have.VolumeDevices
+		c.WorkingDir = have.WorkingDir
+		c.TerminationMessagePath = have.TerminationMessagePath
+		c.TerminationMessagePolicy = have.TerminationMessagePolicy
 	}
 	return c
 }
 
-// wantedBefore records the wanted value of a field, and reports whether the earlier call wanted the
+// recordWanted records the wanted value of a field, and reports whether the earlier call wanted the
 // same.
-func wantedBefore[T any](s *checksums, field string, want T) bool {
+func recordWanted[T any](s *checksums, field string, want T) bool {
 	sum := fmt.Sprintf("%x", crc32.ChecksumIEEE(append(mustJSON(want), field...)))
 	s.now = append(s.now, sum)
 	return slices.Contains(s.earlier, sum)
 }
 
+// keep replaces want by the Pod's present value, unless podlease's settings for the field have changed.
 func keep[T any](s *checksums, field string, want *T, have T) {
-	unchanged := wantedBefore(s, field, *want)
+	unchanged := recordWanted(s, field, *want)
 	if unchanged {
 		*want = have
 	}
@@ -87,7 +92,7 @@ func (s *checksums) keepProbe(field string, c corev1.Container, want **corev1.Pr
 		return
 	}
 	// A rewritten probe has the number of the port, so it is stale if that number changes.
-	unchanged := wantedBefore(s, field+string(mustJSON(c.Ports)), *want)
+	unchanged := recordWanted(s, field+string(mustJSON(c.Ports)), *want)
 	if unchanged && have != nil {
 		*want = have
 	}
@@ -98,8 +103,8 @@ func (s *checksums) keepProbe(field string, c corev1.Container, want **corev1.Pr
 // settings.
 func withOtherVariables(want, have []corev1.EnvVar, sameSettings bool) []corev1.EnvVar {
 	for _, e := range have {
-		if !slices.ContainsFunc(want, func(o corev1.EnvVar) bool { return o.Name == e.Name }) &&
-			(sameSettings || !strings.HasPrefix(e.Name, variablePrefix)) {
+		leftOver := !sameSettings && strings.HasPrefix(e.Name, variablePrefix)
+		if !leftOver && !hasVariable(want, e.Name) {
 			want = append(want, e)
 		}
 	}
@@ -108,8 +113,8 @@ func withOtherVariables(want, have []corev1.EnvVar, sameSettings bool) []corev1.
 
 func withOtherMounts(want, have []corev1.VolumeMount) []corev1.VolumeMount {
 	for _, m := range have {
-		if !slices.ContainsFunc(want, func(o corev1.VolumeMount) bool { return o.MountPath == m.MountPath }) &&
-			!isPodleaseVolume(m.Name) {
+		pathTaken := slices.ContainsFunc(want, func(o corev1.VolumeMount) bool { return o.MountPath == m.MountPath })
+		if !pathTaken && !isPodleaseVolume(m.Name) {
 			want = append(want, m)
 		}
 	}

@@ -53,7 +53,9 @@ func (i *injector) limitRangeNeedsCPULimit() bool {
 		}
 		_, hasMax := item.Max[corev1.ResourceCPU]
 		_, hasRatio := item.MaxLimitRequestRatio[corev1.ResourceCPU]
-		return hasMax && !limited || hasRatio && limit.IsZero()
+		maxLacksLimit := hasMax && !limited
+		ratioLacksLimit := hasRatio && limit.IsZero()
+		return maxLacksLimit || ratioLacksLimit
 	}
 	return slices.ContainsFunc(i.limitRanges, func(r *corev1.LimitRange) bool {
 		return slices.ContainsFunc(r.Spec.Limits, refuses)

@@ -39,6 +39,7 @@ func (i *injector) securityContext() *corev1.SecurityContext {
 // constraint that requires a profile has already given one to the Pod.
 func (i *injector) allowsSeccomp() bool {
 	pod := i.Pod.Spec.SecurityContext
-	return i.Pod.Annotations[openShiftConstraint] == "" || pod != nil && pod.SeccompProfile != nil ||
-		i.App != nil && i.App.SecurityContext != nil && i.App.SecurityContext.SeccompProfile != nil
+	podHasProfile := pod != nil && pod.SeccompProfile != nil
+	appHasProfile := i.App != nil && i.App.SecurityContext != nil && i.App.SecurityContext.SeccompProfile != nil
+	return i.Pod.Annotations[openShiftConstraint] == "" || podHasProfile || appHasProfile
 }

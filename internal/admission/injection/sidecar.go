@@ -154,12 +154,6 @@ func (i *injector) controlListen() corev1.EnvVar {
 	return corev1.EnvVar{Name: variables.ControlListen, Value: fmt.Sprintf("127.0.0.1:%d", i.Set.HTTPPort+1)}
 }
 
-func fromField(name, path string) corev1.EnvVar {
-	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{
-		FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: path},
-	}}
-}
-
 // ownProbe returns a probe of the sidecar. It sets no host, because the Pod security standard
 // "restricted" refuses probes with a host.
 func ownProbe(path string, period, failures int32) *corev1.Probe {
