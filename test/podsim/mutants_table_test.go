@@ -76,7 +76,7 @@ func mutants() []mutant {
 				`		m.emit(Effect{Kind: Begin, Start: m.start})`, `		m.launch(a)`)},
 		{"a permit counts from its arrival", overlap, in(worker, starts),
 			edit("internal/exec/guard/statemachine.go",
-				`	m.now, m.effects = now, m.effects[:0]`, `	m.now, m.effects, e.Reply.Sent = now, m.effects[:0], now`)},
+				`	m.now = now`, `	m.now, e.Reply.Sent = now, now`)},
 		{"the guard relies on its keeper", overlap, in(worker, frozenKeepers),
 			edit(runningFile, `		m.emit(Effect{Kind: Kill})`, ``)},
 		{"the guard ignores the grace period", "within its grace period", in(worker, frozenGuards),

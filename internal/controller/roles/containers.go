@@ -40,7 +40,8 @@ func appOf(pod *corev1.Pod) (a appState) {
 		if s.Name != a.name {
 			continue
 		}
-		a.ready, a.ended = s.Ready, lastEnd(s)
+		a.ready = s.Ready
+		a.ended = lastEnd(s)
 		switch sidecar := podview.SidecarStatus(pod).State.Running; {
 		case s.State.Running != nil:
 			a.running = s.State.Running.StartedAt.Time

@@ -183,7 +183,8 @@ func (c *Controller) write(ctx context.Context, s situation, onCleared func(term
 		}
 		err := changePod(ctx, c.Client, c.Log, w.pod, ch)
 		if err != nil {
-			prepared, errs = false, append(errs, ignoreOutdated(err))
+			prepared = false
+			errs = append(errs, ignoreOutdated(err))
 			continue
 		}
 		for _, n := range ch.notices {

@@ -22,15 +22,17 @@ func (p *planner) onCordonedNode(c candidate) bool { return !p.cordoned[c.Spec.N
 // lose its work.
 func (p *planner) planCordons() {
 	elsewhere := filter(p.candidates, func(c candidate) bool {
-		return !c.active && c.canTakeOver() && !p.onCordonedNode(c) && p.lower[c.UID] == ""
+		ableStandby := !c.active && c.canTakeOver()
+		return ableStandby && !p.onCordonedNode(c) && p.lower[c.UID] == ""
 	})
 	for _, c := range p.candidates {
 		if p.hasObsoleteRequest(c) {
 			p.uncordoned = append(p.uncordoned, c.UID)
 		}
-		if p.onCordonedNode(c) && c.alive && len(elsewhere) > 0 && podview.OwningJob(c.Pod) == "" {
+		mayLeave := c.alive && len(elsewhere) > 0 && podview.OwningJob(c.Pod) == ""
+		if p.onCordonedNode(c) && mayLeave {
 			p.lower[c.UID] = cmp.Or(p.lower[c.UID], nodeCordoned)
-			if c.active && p.lasted(p.cordoned[c.Spec.NodeName], cordonedTooLong) {
+			if c.active && p.lastedElseRequeue(p.cordoned[c.Spec.NodeName], cordonedTooLong) {
 				p.propose(move{cause: cordon, from: c, to: elsewhere, why: fmt.Sprintf(
 					"machine %s is cordoned, and Pod %s on another machine can take over", c.Spec.NodeName, elsewhere[0].Name)})
 			}
@@ -43,7 +45,11 @@ func (p *planner) planCordons() {
 // successor's machine is back.
 func (p *planner) hasObsoleteRequest(c candidate) bool {
 	successor, asked := strings.CutPrefix(c.Annotations[annotations.StepDown], prefixes[cordon])
-	return asked && (!p.onCordonedNode(c) || slices.ContainsFunc(p.candidates, func(s candidate) bool {
+	if !asked {
+		return false
+	}
+	successorSilent := slices.ContainsFunc(p.candidates, func(s candidate) bool {
 		return string(s.UID) == successor && s.machine.Silent
-	}))
+	})
+	return successorSilent || !p.onCordonedNode(c)
 }

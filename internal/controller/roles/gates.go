@@ -21,7 +21,8 @@ func (p *planner) gateOld(c candidate) {
 	case c.gate.Reason == "": // it replaces another Pod of its revision
 		p.setGate(c, true, oldRevision, time.Time{})
 	case !c.trusted():
-		open := strings.HasPrefix(c.workload, "StatefulSet/") || c.active && c.gate.Status == corev1.ConditionTrue
+		serves := c.active && c.gate.Status == corev1.ConditionTrue
+		open := serves || strings.HasPrefix(c.workload, "StatefulSet/")
 		p.setGate(c, open, c.gate.Reason, time.Time{})
 	}
 }
@@ -38,10 +39,11 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 	if !c.active || c.app.running.IsZero() { // the kubelet may yet report how the command has ended
 		remembered = c.gate.LastProbeTime.Time
 	}
+	fallsBack := state == commandFailed && len(u.fallbacks) > 0
 	switch failed := p.failureOf(u, c); {
 	case isProof(state):
 		p.setGate(c, true, state, remembered)
-	case (state != commandFailed || len(u.fallbacks) == 0) && p.readyEarly(u, c, since):
+	case !fallsBack && p.readyEarly(u, c, since):
 		p.setGate(c, true, commandStarted, remembered)
 	case failed.reason != "":
 		p.setGate(c, false, failed.reason, remembered)
@@ -78,7 +80,8 @@ func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 	case c.machine.Silent:
 		return false
 	}
-	return len(u.old) == 0 || len(u.fallbacks) > 1 || early == 0 || p.lasted(passing, early)
+	canSpareOldPod := len(u.old) == 0 || len(u.fallbacks) > 1
+	return canSpareOldPod || early == 0 || p.lastedElseRequeue(passing, early)
 }
 
 func (p *planner) setGate(c candidate, open bool, reason string, passing time.Time) {

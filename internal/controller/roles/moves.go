@@ -78,9 +78,11 @@ type deliveries map[election]time.Time
 // holdBack delays a planned move until the standbys know their new priorities. Otherwise the wrong
 // one could win, and the role would move twice.
 func (d deliveries) holdBack(e election, pods []*corev1.Pod, p *plan, now time.Time) {
-	if slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
-		return (p.move == nil || pod != p.move.from.Pod) && pod.Annotations[annotations.Lowered] != p.lower[pod.UID]
-	}) {
+	getsNewPriority := func(pod *corev1.Pod) bool {
+		handsOver := p.move != nil && pod == p.move.from.Pod
+		return !handsOver && pod.Annotations[annotations.Lowered] != p.lower[pod.UID]
+	}
+	if slices.ContainsFunc(pods, getsNewPriority) {
 		d[e] = now.Add(podview.DeliveryTime)
 	}
 	if !now.Before(d[e]) {

@@ -40,7 +40,8 @@ func TrimPauses(object any) (any, error) {
 
 // Paused reports whether a lock is paused in a namespace.
 func (p Pauses) Paused(ctx context.Context, namespace, lock string) (bool, error) {
-	record, key := &corev1.ConfigMap{}, types.NamespacedName{Namespace: namespace, Name: pauses.ConfigMap}
+	record := &corev1.ConfigMap{}
+	key := types.NamespacedName{Namespace: namespace, Name: pauses.ConfigMap}
 	if err := client.IgnoreNotFound(p.Records.Get(ctx, key, record)); err != nil {
 		return false, fmt.Errorf("read ConfigMap %s: %w", key, err)
 	}

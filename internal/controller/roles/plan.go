@@ -67,9 +67,12 @@ type planner struct {
 // down.
 func makePlan(f facts) plan {
 	p := planner{facts: f, candidates: newCandidates(f)}
-	p.lower, p.conditions = map[types.UID]string{}, map[types.UID]corev1.PodCondition{}
-	p.failures, p.interrupted = map[types.UID]string{}, map[types.UID]string{}
-	p.trials, p.relieve = map[types.UID]trialRecord{}, map[types.UID]string{}
+	p.lower = map[types.UID]string{}
+	p.conditions = map[types.UID]corev1.PodCondition{}
+	p.failures = map[types.UID]string{}
+	p.interrupted = map[types.UID]string{}
+	p.trials = map[types.UID]trialRecord{}
+	p.relieve = map[types.UID]string{}
 	for workload, newest := range f.newest {
 		p.planUpdate(p.updateOf(workload, newest))
 	}
@@ -89,9 +92,9 @@ func (p *plan) requeue(d time.Duration) {
 	}
 }
 
-// lasted reports whether the duration has passed since the given time. If not, it requests another
-// plan for that moment.
-func (p *planner) lasted(since time.Time, duration time.Duration) bool {
+// lastedElseRequeue reports whether the duration has passed since the given time. If not, it
+// requests another plan for that moment.
+func (p *planner) lastedElseRequeue(since time.Time, duration time.Duration) bool {
 	left := duration - p.now.Sub(since)
 	p.requeue(left)
 	return left <= 0

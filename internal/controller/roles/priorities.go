@@ -59,7 +59,8 @@ func readsLimit(pod *corev1.Pod) bool {
 
 // usersAnnotation returns the value that the user has given podlease.io/priority, if any.
 func usersAnnotation(pod *corev1.Pod) string {
-	reason, present := pod.Annotations[annotations.Lowered], pod.Annotations[annotations.Priority]
+	reason := pod.Annotations[annotations.Lowered]
+	present := pod.Annotations[annotations.Priority]
 	limit, err := strconv.Atoi(pod.Annotations[annotations.PriorityLimit])
 	switch {
 	case reason == "":

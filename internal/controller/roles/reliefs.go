@@ -35,7 +35,7 @@ func (p *planner) mayStay(c candidate) bool {
 	case c.machine.GivenUp.IsZero(), c.alive && podview.OwningJob(c.Pod) != "":
 		return true
 	}
-	return !p.lasted(c.machine.GivenUp, 0)
+	return !p.lastedElseRequeue(c.machine.GivenUp, 0)
 }
 
 // waitedFor returns the name of the Pod that a standby last saw as the holder.

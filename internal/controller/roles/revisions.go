@@ -36,14 +36,16 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 	}
 	newest := map[string]revision{}
 	for workload, pods := range byWorkload {
-		if !slices.ContainsFunc(pods, podview.ReadyWhenActive) && !slices.ContainsFunc(pods, waitsForCommand) {
+		dependsOnRole := slices.ContainsFunc(pods, podview.ReadyWhenActive) || slices.ContainsFunc(pods, waitsForCommand)
+		if !dependsOnRole {
 			continue
 		}
 		revisions := map[string]bool{}
 		for _, pod := range pods {
 			revisions[revisionOf(pod)] = true
 		}
-		found, err := revision{name: revisionOf(pods[0])}, error(nil)
+		found := revision{name: revisionOf(pods[0])}
+		var err error
 		if len(revisions) > 1 {
 			found, err = c.newest(ctx, pods[0].Namespace, pods)
 		}
@@ -62,7 +64,8 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	newest, highest := revision{}, int64(-1)
+	newest := revision{}
+	highest := int64(-1)
 	read := map[string]bool{}
 	for _, pod := range pods {
 		o := metav1.GetControllerOfNoCopy(pod)
@@ -82,7 +85,8 @@ func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev
 			return revision{}, fmt.Errorf("read ReplicaSet %s: %w", key, err)
 		}
 		if n := replicaSetRevision(set); n > highest {
-			newest, highest = revision{o.Name, seconds(set.Spec.MinReadySeconds)}, n
+			newest = revision{o.Name, seconds(set.Spec.MinReadySeconds)}
+			highest = n
 		}
 	}
 	return newest, nil

@@ -32,10 +32,15 @@ func (p *planner) updateOf(workload string, newest revision) update {
 	for _, c := range p.candidates {
 		switch {
 		case c.workload != workload:
-			u.heldElsewhere = u.heldElsewhere || c.active && c.alive
+			if c.active && c.alive {
+				u.heldElsewhere = true
+			}
 		case c.revision == newest.name:
 			u.current = append(u.current, c)
-			u.heldElsewhere = u.heldElsewhere || vacant && c.alive && c.sidecarReason() == annotations.HeldElsewhere
+			// Only the sidecars see a holder in another namespace or cluster.
+			if vacant && c.alive && c.sidecarReason() == annotations.HeldElsewhere {
+				u.heldElsewhere = true
+			}
 		case c.alive:
 			u.old = append(u.old, c)
 		}
@@ -126,7 +131,7 @@ func (p *planner) handOver(u update, target candidate) {
 	}
 	for _, c := range u.old {
 		// A term that has just begun may follow a failure that the kubelet has not reported yet.
-		if c.active && p.lasted(c.activeSince(), timing.StatusDelay) {
+		if c.active && p.lastedElseRequeue(c.activeSince(), timing.StatusDelay) {
 			m.from = c
 			p.propose(m)
 		}
@@ -154,8 +159,8 @@ func (p *planner) handBack(u update) {
 func (p *planner) target(u update, state string) (first *candidate) {
 	able := filter(u.current, candidate.canTakeOver)
 	// A Pod with a failing container contends after each standby that can take over.
-	if len(able) == 0 && state == commandNotTried &&
-		!slices.ContainsFunc(u.old, func(c candidate) bool { return !c.active && c.canTakeOver() }) {
+	oldStandbyWins := slices.ContainsFunc(u.old, func(c candidate) bool { return !c.active && c.canTakeOver() })
+	if len(able) == 0 && state == commandNotTried && !oldStandbyWins {
 		able = filter(u.current, candidate.mayNeedApp)
 	}
 	for _, c := range u.current {
@@ -167,7 +172,8 @@ func (p *planner) target(u update, state string) (first *candidate) {
 		if c.chosenToRepeat() && !p.onCordonedNode(c) {
 			return &c
 		}
-		if first == nil || p.onCordonedNode(*first) && !p.onCordonedNode(c) {
+		avoidsCordon := first != nil && p.onCordonedNode(*first) && !p.onCordonedNode(c)
+		if first == nil || avoidsCordon {
 			first = &c
 		}
 	}

@@ -33,7 +33,7 @@ func (p *planner) planSecondTrial(u update) {
 		return
 	}
 	chosen := u.current[n]
-	if !p.lasted(chosen.trial.RepeatAt, 0) || chosen.app.ended == nil || !chosen.app.ready {
+	if !p.lastedElseRequeue(chosen.trial.RepeatAt, 0) || chosen.app.ended == nil || !chosen.app.ready {
 		return
 	}
 	// Other new Pods may have acquired the lease before an old one did, and have exited too. They come
@@ -44,5 +44,8 @@ func (p *planner) planSecondTrial(u update) {
 			return
 		}
 	}
-	p.editTrial(chosen, func(r *trialRecord) { r.Excused, r.Repeated = endTime(chosen.app.ended), u.name })
+	p.editTrial(chosen, func(r *trialRecord) {
+		r.Excused = endTime(chosen.app.ended)
+		r.Repeated = u.name
+	})
 }

@@ -60,7 +60,8 @@ func stale(pods []*corev1.Pod, roleLabel string, lastCleared term) []*corev1.Pod
 		case podview.Finished(pod):
 			out = append(out, pod)
 		default:
-			active, terms = append(active, pod), append(terms, termOf(pod))
+			active = append(active, pod)
+			terms = append(terms, termOf(pod))
 		}
 	}
 	for i, pod := range active {

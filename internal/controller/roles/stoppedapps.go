@@ -18,15 +18,16 @@ const stoppedTooLong = 3 * time.Second
 func (p *planner) planStoppedApps() {
 	standbyRuns := p.standbyRuns()
 	for _, c := range p.candidates {
-		before := c.Annotations[annotations.Lowered] == appNotRunning
+		wasLowered := c.Annotations[annotations.Lowered] == appNotRunning
 		switch {
 		case !c.alive:
-		case before && (c.app.running.IsZero() || !p.lasted(c.app.running, worksAfter)):
+		case wasLowered && (c.app.running.IsZero() || !p.lastedElseRequeue(c.app.running, worksAfter)):
 			p.lower[c.UID] = appNotRunning
 		case standbyRuns && !c.appRuns() && p.stopped(c):
 			p.lower[c.UID] = appNotRunning
 		}
-		if c.active && !c.appRuns() && p.lower[c.UID] == appNotRunning && standbyRuns {
+		appIsDown := !c.appRuns() && p.lower[c.UID] == appNotRunning
+		if c.active && appIsDown && standbyRuns {
 			p.propose(move{cause: stoppedApp, from: c, why: fmt.Sprintf(
 				"container %s has not run since %s, but a standby's container runs: see kubectl describe pod --namespace %s %s",
 				c.app.name, c.app.stopped.UTC().Format(time.TimeOnly), c.Namespace, c.Name)})
@@ -55,7 +56,11 @@ func (p *planner) stopped(c candidate) bool {
 	if c.app.ended == nil && c.activeSince().After(since) {
 		since = c.activeSince()
 	}
-	return !c.app.stopped.IsZero() && (c.active || c.app.ended != nil) && p.lasted(since, stoppedTooLong)
+	mayOnlyBeSlow := !c.active && c.app.ended == nil
+	if c.app.stopped.IsZero() || mayOnlyBeSlow {
+		return false
+	}
+	return p.lastedElseRequeue(since, stoppedTooLong)
 }
 
 // standbyRuns reports whether a standby whose app runs can take over.
@@ -63,6 +68,8 @@ func (p *planner) standbyRuns() bool {
 	return slices.ContainsFunc(p.candidates, func(c candidate) bool {
 		reason := p.lower[c.UID]
 		appWorks := c.Annotations[annotations.Lowered] != appNotRunning
-		return !c.active && c.canTakeOver() && appWorks && (reason == "" || reason == oldRevision)
+		ableStandby := !c.active && c.canTakeOver()
+		mayWin := reason == "" || reason == oldRevision
+		return ableStandby && appWorks && mayWin
 	})
 }

@@ -33,7 +33,8 @@ func (p *planner) revisionState(u update) string {
 			proof = c.gate.Reason
 		}
 	}
-	if len(gated) == 0 || proof != "" && len(u.fallbacks) == 0 {
+	proofIsFinal := proof != "" && len(u.fallbacks) == 0 // no old Pod could take over after a failure
+	if len(gated) == 0 || proofIsFinal {
 		return proof
 	}
 	gated = slices.DeleteFunc(gated, candidate.gone) // a deletion ends the command, whether it works or not
@@ -64,7 +65,11 @@ func (p *planner) proves(u update, c candidate) bool {
 		return true
 	}
 	since := p.passingSince(c)
-	return !since.IsZero() && (c.gate.Reason == oldRevision || p.lasted(since, u.trialLength()))
+	if since.IsZero() {
+		return false
+	}
+	rolledBack := c.gate.Reason == oldRevision
+	return rolledBack || p.lastedElseRequeue(since, u.trialLength())
 }
 
 // passingSince returns since when the whole Pod passes all its probes in this term, or zero. The
@@ -73,16 +78,17 @@ func (p *planner) proves(u update, c candidate) bool {
 // The kubelet's verdict may stem from the Pod's time as a standby. So it counts only after the
 // sidecar has seen each probe pass. An old sidecar does not always report that.
 func (p *planner) passingSince(c candidate) time.Time {
-	started, says := c.startedAt(), c.sidecarReason()
+	started := c.startedAt()
+	says := c.sidecarReason()
 	switch {
 	case started.IsZero(), says == annotations.AppNotReady:
 	case !c.gate.LastProbeTime.Time.Before(started):
 		return c.gate.LastProbeTime.Time
 	case says == annotations.AppReady, says == annotations.ProbePassed,
-		c.app.verdictAfter > 0 && p.lasted(started, c.app.verdictAfter):
+		c.app.verdictAfter > 0 && p.lastedElseRequeue(started, c.app.verdictAfter):
 		// The API server stores whole seconds.
 		return latest(started, p.now).Add(time.Second - 1).Truncate(time.Second)
-	case c.app.verdictAfter == 0 && p.lasted(started, startedAfter):
+	case c.app.verdictAfter == 0 && p.lastedElseRequeue(started, startedAfter):
 		return started
 	}
 	return time.Time{}
@@ -110,7 +116,8 @@ func (f failure) explain(u update, c candidate) string {
 // reads earlier failures from the Pod's status and its condition, because a standby passes its
 // probes again.
 func (p *planner) failureOf(u update, c candidate) failure {
-	reason, ended := c.gate.Reason, c.app.ended
+	reason := c.gate.Reason
+	ended := c.app.ended
 	switch {
 	case ended == nil, ended.ExitCode == exit.GaveUp, c.excused():
 	case isProof(reason) && (c.app.finished() || p.now.Sub(ended.FinishedAt.Time) > worksAfter):
@@ -118,8 +125,11 @@ func (p *planner) failureOf(u update, c candidate) failure {
 	default:
 		return failure{commandFailed, fmt.Sprintf("The command ended with code %d", ended.ExitCode)}
 	}
-	wasUnready := c.sidecarReason() == annotations.WasUnready
-	if reason == commandNotReady || !c.machine.Silent && (wasUnready || p.overdue(c)) {
+	notReady := reason == commandNotReady
+	if !notReady && !c.machine.Silent { // the status of a Pod on a silent machine is out of date
+		notReady = c.sidecarReason() == annotations.WasUnready || p.overdue(c)
+	}
+	if notReady {
 		return failure{commandNotReady, fmt.Sprintf("The command did not become ready within %v (a startupProbe adds "+
 			"time), or did not stay ready", podplan.StartLimit(c.Pod))}
 	}
@@ -133,13 +143,14 @@ func (p *planner) failureOf(u update, c candidate) failure {
 // time also ends when the Pod has passed them for worksAfter. A shorter success does not end it,
 // because the kubelet may report earlier failures late.
 func (p *planner) overdue(c candidate) bool {
-	term, passed := c.activeSince(), c.gate.LastProbeTime.Time
+	term := c.activeSince()
+	passed := c.gate.LastProbeTime.Time
 	passesProbes := !c.startedAt().IsZero() && c.sidecarReason() != annotations.AppNotReady
 	if term.IsZero() || c.app.running.IsZero() || passesProbes {
 		return false
 	}
 	worked := !passed.Before(term.Truncate(time.Second)) && p.now.Sub(passed) >= worksAfter
-	return worked || p.lasted(latest(term, c.app.running), podplan.StartLimit(c.Pod))
+	return worked || p.lastedElseRequeue(latest(term, c.app.running), podplan.StartLimit(c.Pod))
 }
 
 func (c candidate) onTrial() bool {

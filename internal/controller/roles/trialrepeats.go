@@ -101,9 +101,10 @@ func (c candidate) excused() bool {
 		return false
 	case c.trial.Excused == endTime(end):
 		return true
+	case c.gate.Reason == commandFailed:
+		return false
 	default:
-		return c.gate.Reason != commandFailed &&
-			(c.machine.Silent || c.machine.LastSilence.Covers(end.FinishedAt.Time) || c.restartedWhole())
+		return c.machine.Silent || c.machine.LastSilence.Covers(end.FinishedAt.Time) || c.restartedWhole()
 	}
 }
 
@@ -154,7 +155,7 @@ func (u update) oldPodWonAgain(m move) bool {
 // interrupt records an interruption as soon as its cause is known, and reports whether it has.
 func (p *planner) interrupt(u update, c candidate, cause interruption) bool {
 	holder, _ := u.oldHolder()
-	if !p.lasted(holder.activeSince(), causeKnownAfter) {
+	if !p.lastedElseRequeue(holder.activeSince(), causeKnownAfter) {
 		return false
 	}
 	switch lately := holder.activeSince().Add(-causeKnownAfter); {

@@ -39,7 +39,8 @@ type write struct {
 
 func (w write) whole() change {
 	c := w.change
-	c.annotations, c.notices = maps.Clone(c.annotations), slices.Concat(c.notices, w.ending.notices)
+	c.annotations = maps.Clone(c.annotations)
+	c.notices = slices.Concat(c.notices, w.ending.notices)
 	maps.Copy(c.annotations, w.ending.annotations)
 	return c
 }
@@ -83,8 +84,9 @@ func (s situation) addPlan(w *write) {
 	if slices.Contains(s.plan.uncordoned, pod.UID) {
 		w.annotations[annotations.StepDown] = nil
 	}
-	if text := s.plan.failures[pod.UID]; text != "" && w.condition != nil &&
-		w.condition.Reason != commandCondition(pod).Reason {
+	// Each plan names the failure again, but it gets only one event.
+	reasonChanges := w.condition != nil && w.condition.Reason != commandCondition(pod).Reason
+	if text := s.plan.failures[pod.UID]; text != "" && reasonChanges {
 		w.notify(corev1.EventTypeWarning, "CommandFailed", "HandOver", text)
 	}
 	if record, changes := s.plan.trials[pod.UID]; changes {
@@ -140,7 +142,8 @@ func (s situation) addPauses(w *write) {
 // cannot reach the API server.
 func (s situation) clearRole(w *write) {
 	w.labels = map[string]any{s.roleLabel: annotations.RoleStandby}
-	w.annotations[annotations.FencingToken], w.annotations[annotations.ActiveSince] = nil, nil
+	w.annotations[annotations.FencingToken] = nil
+	w.annotations[annotations.ActiveSince] = nil
 	if w.pod.Annotations[annotations.DeletionCost] == annotations.ActiveCost {
 		w.annotations[annotations.DeletionCost] = nil
 	}
@@ -150,7 +153,8 @@ func (s situation) clearRole(w *write) {
 func conditionChange(pod *corev1.Pod, wanted map[types.UID]corev1.PodCondition) *corev1.PodCondition {
 	want, ok := wanted[pod.UID]
 	have := commandCondition(pod)
-	if !ok || have.Status == want.Status && have.Reason == want.Reason && have.LastProbeTime.Equal(&want.LastProbeTime) {
+	same := have.Status == want.Status && have.Reason == want.Reason && have.LastProbeTime.Equal(&want.LastProbeTime)
+	if !ok || same {
 		return nil
 	}
 	want.LastTransitionTime = have.LastTransitionTime

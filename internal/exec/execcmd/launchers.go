@@ -7,7 +7,10 @@ import (
 
 // signalsGroup reports whether the command's whole process group gets a signal.
 func (o *Options) signalsGroup() bool {
-	return o.signalTo == toGroup || o.signalTo == toAuto && o.Sidecar == ""
+	if o.signalTo == toAuto {
+		return o.Sidecar == ""
+	}
+	return o.signalTo == toGroup
 }
 
 // signalsTwice reports whether the default of --signal-to gives the app each signal twice. Only the

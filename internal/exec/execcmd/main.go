@@ -44,7 +44,8 @@ func Main(ctx context.Context, version string, args, env []string, stdout, stder
 func dispatch(ctx context.Context, args []string, p program) error {
 	name := "help"
 	if len(args) > 0 {
-		name, args = args[0], args[1:]
+		name = args[0]
+		args = args[1:]
 	}
 	switch name {
 	case "help", "--help", "-h":

@@ -91,7 +91,9 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 	}
 	o.sidecarTimeout = sidecarTimeout
 	if f.Given("grace") || o.reportTo == "" {
-		o.reportTo, o.startup, o.startLimit = "", "", 0
+		o.reportTo = ""
+		o.startup = ""
+		o.startLimit = 0
 	}
 	switch {
 	case o.startupTimeout <= 0 || o.startupTimeout > 10*time.Minute:

@@ -52,7 +52,10 @@ func (o *ProbeOptions) runBesideSidecar(ctx context.Context, p Process) error {
 		return nil
 	}
 	runs, since, unknown := o.activeFor(ctx, time.Until(end))
-	if unknown == nil && (!runs || since < o.grace || o.stillStarts(ctx, since)) {
+	if unknown != nil {
+		return err
+	}
+	if !runs || since < o.grace || o.stillStarts(ctx, since) {
 		return nil
 	}
 	return err

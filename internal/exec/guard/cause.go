@@ -60,7 +60,8 @@ func (m *StateMachine) causeOfExit(result Result) cause.Cause {
 // logExit logs the end of a start, and keeps its facts for the report to the candidate.
 func (m *StateMachine) logExit(result Result) {
 	why := m.causeOfExit(result)
-	killed := m.command.killed || result.Signalled && result.Code == exit.Signalled+int(syscall.SIGKILL)
+	diedOfSIGKILL := result.Signalled && result.Code == exit.Signalled+int(syscall.SIGKILL)
+	killed := m.command.killed || diedOfSIGKILL
 	m.ended = Report{Cause: why, Killed: killed}
 	logging.WarnIf(why.Failed() || killed, m.Log, "command exited",
 		"term", m.start.Term, "code", result.Code, "lost", why.Lost(), "cause", string(why), "killed", killed)

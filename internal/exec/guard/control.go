@@ -26,7 +26,8 @@ func (s *Sidecar) findControl(ctx context.Context, l sidecarclient.Leadership) {
 	if err != nil || !named.Addr().IsLoopback() || named == s.checked {
 		return
 	}
-	present, other := s.Control(), "http://"+named.String()
+	present := s.Control()
+	other := "http://" + named.String()
 	if present == other || s.answersAt(ctx, present, l.Document) {
 		s.checked = named
 		return
@@ -38,7 +39,8 @@ func (s *Sidecar) findControl(ctx context.Context, l sidecarclient.Leadership) {
 		"given", present, "address", other)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.checked, s.control = named, other
+	s.checked = named
+	s.control = other
 	s.disconnect()
 }
 

@@ -48,7 +48,9 @@ func (e *exitRequests) noteSignal(s receivedSignal) {
 // noteReply records what a reply says about the Pod. The hook and the kubelet's signal come in any
 // order, so a recent signal counts too.
 func (e *exitRequests) noteReply(now time.Duration, a Reply) {
-	if a.Err != nil || a.FromStream && a.Ending.Deletion < e.deletion { // an event may be old
+	// An event of the stream may be old, so it must not take back a deletion.
+	outdated := a.FromStream && a.Ending.Deletion < e.deletion
+	if a.Err != nil || outdated {
 		return
 	}
 	e.deletion = a.Ending.Deletion
@@ -74,7 +76,10 @@ func (e *exitRequests) guess(s receivedSignal) {
 // podEnds reports whether the kubelet may be stopping this container. Outside a container, a drain
 // is the order of a person or a script.
 func (e *exitRequests) podEnds() bool {
-	return e.deletion == election.DeletionCertain || e.deletion == election.DeletionLikely && e.inContainer
+	if e.deletion == election.DeletionLikely {
+		return e.inContainer
+	}
+	return e.deletion == election.DeletionCertain
 }
 
 // asked reports whether a signal has asked the command to exit.
@@ -82,13 +87,15 @@ func (e *exitRequests) asked() bool { return e.certain.number != 0 || e.asksToEx
 
 // askedWhileRunning reports whether such a signal has reached the command's own process.
 func (e *exitRequests) askedWhileRunning() bool {
-	return e.certain.whileRunning || e.guessed.whileRunning && e.asksToExit(e.guessed.number)
+	guessStillHolds := e.guessed.whileRunning && e.asksToExit(e.guessed.number)
+	return e.certain.whileRunning || guessStillHolds
 }
 
 // asksToExit reports whether a signal asks a command to exit. That leaves out SIGHUP, after which
 // many programs only read their settings again.
 func (e *exitRequests) asksToExit(sig syscall.Signal) bool {
-	return e.alwaysAsksToExit(sig) || e.podEnds() && sig != 0 && sig != syscall.SIGHUP
+	mayBeImageStopSignal := e.podEnds() && sig != 0 && sig != syscall.SIGHUP
+	return e.alwaysAsksToExit(sig) || mayBeImageStopSignal
 }
 
 // alwaysAsksToExit is asksToExit for a Pod that is not being deleted.

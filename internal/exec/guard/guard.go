@@ -74,7 +74,8 @@ type driver struct {
 // returns the command's exit code. It returns an *exit.Error, or an error of Command.Start or
 // Leadership.Follow. The end of ctx counts as SIGTERM.
 func Run(ctx context.Context, cfg Config) (int, error) {
-	d, m := &driver{Config: cfg, events: make(chan Event)}, NewStateMachine(cfg.Clock(), cfg.Settings)
+	d := &driver{Config: cfg, events: make(chan Event)}
+	m := NewStateMachine(cfg.Clock(), cfg.Settings)
 	done := ctx.Done()
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer d.tasks.Wait()
@@ -110,7 +111,8 @@ func (d *driver) next(done *<-chan struct{}) Event {
 	case <-d.main:
 		return d.exited()
 	case <-d.gone:
-		d.main, d.gone = nil, nil
+		d.main = nil
+		d.gone = nil
 		result, err := d.processes.Result()
 		return Event{Kind: Gone, Result: result, Err: err}
 	case received := <-d.Signals:
@@ -181,7 +183,11 @@ func (d *driver) launch(ctx context.Context, e Effect) {
 		d.tasks.Go(func() { d.send(ctx, Event{Kind: Gone, Err: err}) })
 		return
 	}
-	d.processes, d.main, d.gone, d.killed, d.refused = processes, processes.Main(), processes.Gone(), false, false
+	d.processes = processes
+	d.main = processes.Main()
+	d.gone = processes.Gone()
+	d.killed = false
+	d.refused = false
 }
 
 func (d *driver) kill() {

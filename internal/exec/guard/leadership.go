@@ -121,7 +121,8 @@ func newLatestStart() *latestStart { return &latestStart{changed: make(chan stru
 func (l *latestStart) swap(start Start) (before Start) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before, l.start = l.start, start
+	before = l.start
+	l.start = start
 	if start.Number != 0 {
 		l.wake()
 	}

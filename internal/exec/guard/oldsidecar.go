@@ -61,7 +61,8 @@ func (s *Sidecar) openHold(ctx context.Context, start Start) (hold, error) {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(got httptrace.GotConnInfo) { conn, _ = got.Conn.(syscall.Conn) },
 	})
-	accepted, ended := make(chan struct{}), make(chan error, 1)
+	accepted := make(chan struct{})
+	ended := make(chan error, 1)
 	go func() {
 		path := "/v1/command/running?term=" + url.QueryEscape(start.Term)
 		ended <- s.at(s.Control()).Hold(ctx, path, requestTimeout, func() { close(accepted) })
@@ -93,6 +94,7 @@ func (s *Sidecar) currentHold() hold {
 func (s *Sidecar) swapHold(h hold) (before hold) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before, s.hold = s.hold, h
+	before = s.hold
+	s.hold = h
 	return before
 }

@@ -59,7 +59,8 @@ func (o *OwnCandidate) Follow(ctx context.Context, report func(Reply)) error {
 func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error {
 	for ctx.Err() == nil {
 		changed := o.Candidate.Changed()
-		start, sent := o.start.get(), o.clock()
+		start := o.start.get()
+		sent := o.clock()
 		l := o.Candidate.Leadership()
 		a := Reply{
 			Sent: sent, Start: start.Number, Active: l.Active(), ValidFor: l.ValidFor, StopBudget: o.stopBudget,
@@ -67,7 +68,8 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error 
 			Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: l.State, Reason: l.Reason,
 		}
 		if !a.Active && o.connecting(l.Quorum.Needed) {
-			a.State, a.Reason = election.StateContending, "asking the Redis nodes"
+			a.State = election.StateContending
+			a.Reason = "asking the Redis nodes"
 		}
 		if a.RunID != "" && o.Candidate.Health().SinceQuorum < 0 {
 			if err := o.refusal(l.Quorum); err != nil {
@@ -99,7 +101,8 @@ func (o *OwnCandidate) refusal(quorum election.Quorum) error {
 // connecting reports whether a quorum has not answered yet, but may still do so. A candidate that
 // has just started is then in the state "no quorum", which would mislead users.
 func (o *OwnCandidate) connecting(needed int) bool {
-	answered, pending := 0, 0
+	answered := 0
+	pending := 0
 	for _, n := range o.Candidate.Nodes() {
 		switch {
 		case n.LastReply >= 0:

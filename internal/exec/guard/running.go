@@ -40,7 +40,8 @@ type command struct {
 }
 
 func (m *StateMachine) launch(a Reply) {
-	m.phase, m.command = running, command{runID: a.RunID, forgetful: a.Forgetful, grace: a.Ending.Grace}
+	m.phase = running
+	m.command = command{runID: a.RunID, forgetful: a.Forgetful, grace: a.Ending.Grace}
 	c := &m.command
 	c.permit.Forwards = a.Forwards
 	c.extend(a)
@@ -119,14 +120,16 @@ func (m *StateMachine) order(action stopping.Action, sig syscall.Signal) {
 		return
 	}
 	c.ordered = o
-	o.Action, o.Signal = action, int32(sig) //nolint:gosec // signals have small numbers
+	o.Action = action
+	o.Signal = int32(sig) //nolint:gosec // signals have small numbers
 	m.emit(Effect{Kind: Order, Order: o})
 }
 
 // applyReply extends or ends the permit. A failed request changes nothing.
 func (m *StateMachine) applyReply(a Reply) {
 	c := &m.command
-	granted, finishing := a.Start == m.start.Number && a.Term == m.start.Term, c.permit.FinishBy != 0
+	granted := a.Start == m.start.Number && a.Term == m.start.Term
+	finishing := c.permit.FinishBy != 0
 	if granted && !a.FromStream {
 		c.grace = a.Ending.Grace
 	}
@@ -167,13 +170,15 @@ func (m *StateMachine) stopBudgetBegins() time.Duration {
 // extend moves the end of the term after a reply "active". It never moves it back: the reply to a
 // slow request proves less than an earlier one, which still holds.
 func (c *command) extend(a Reply) {
-	c.permit.Ends, c.permit.Budget = max(c.permit.Ends, a.Sent+a.ValidFor), max(a.StopBudget, 0)
+	c.permit.Ends = max(c.permit.Ends, a.Sent+a.ValidFor)
+	c.permit.Budget = max(a.StopBudget, 0)
 	c.longestValidity = max(c.longestValidity, a.ValidFor)
 	c.extendDeadline(a.Sent, a.ValidFor)
 }
 
 func (c *command) extendDeadline(sent, heldFor time.Duration) {
-	c.confirmed, c.permit.Deadline = max(c.confirmed, sent), max(c.permit.Deadline, sent+heldFor+c.permit.Budget)
+	c.confirmed = max(c.confirmed, sent)
+	c.permit.Deadline = max(c.permit.Deadline, sent+heldFor+c.permit.Budget)
 }
 
 // endTerm ends the term, unless it has ended.
@@ -182,7 +187,9 @@ func (m *StateMachine) endTerm(why cause.Cause, reason string) {
 	if c.over {
 		return
 	}
-	c.over, c.interrupted, c.permit.Ends = true, c.orphansBy == 0, min(c.permit.Ends, m.now)
+	c.over = true
+	c.interrupted = c.orphansBy == 0
+	c.permit.Ends = min(c.permit.Ends, m.now)
 	c.cause = why
 	if c.interrupted {
 		left := max(c.permit.Schedule().Kill, c.permit.FinishBy, m.now) - m.now // while the renewals succeed
@@ -218,8 +225,10 @@ func (m *StateMachine) holdConnections() {
 // A shell that does not handle the stop signal dies of it, but would survive it as a container's
 // first process. So its children have the grace period.
 func (m *StateMachine) commandExited(result Result) {
-	c, grace := &m.command, orphanGrace
-	if result.Signalled && (c.over || c.asked || result.Interrupted) {
+	c := &m.command
+	grace := orphanGrace
+	toldToStop := c.over || c.asked || result.Interrupted
+	if result.Signalled && toldToStop {
 		grace = max(grace, c.grace)
 	}
 	c.orphansBy = m.now + grace

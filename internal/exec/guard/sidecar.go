@@ -174,7 +174,9 @@ func (s *Sidecar) waitForNext(ctx context.Context, last Reply) {
 // ask asks for a permit after Begin, and otherwise only for the state. If the request fails, an
 // event of the stream that says "not active" replaces the reply.
 func (s *Sidecar) ask(ctx context.Context) Reply {
-	event, start, sent := s.swapEvent(nil), s.start.get(), s.Clock()
+	event := s.swapEvent(nil)
+	start := s.start.get()
+	sent := s.Clock()
 	l, err := s.request(ctx, start)
 	if err == nil && l.Active && l.Term == "" {
 		err = fmt.Errorf("the leadership document of the sidecar at %s names no term", s.URL)
@@ -187,7 +189,8 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 		l = sidecarclient.Leadership{Document: *event, Permits: !s.old}
 	}
 	if s.old && s.currentHold().conn == nil { // only the stop budget protects a hand-over
-		l.FinishForMs, l.HeldForMs = 0, 0
+		l.FinishForMs = 0
+		l.HeldForMs = 0
 	}
 	return Reply{
 		Sent: sent, Start: start.Number, FromStream: err != nil, Forgetful: !l.Permits,
@@ -248,7 +251,8 @@ func (s *Sidecar) askPermit(ctx context.Context, start Start) (sidecarclient.Lea
 func (s *Sidecar) swapEvent(event *sidecarclient.Document) (before *sidecarclient.Document) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before, s.event = s.event, event
+	before = s.event
+	s.event = event
 	return before
 }
 
@@ -295,7 +299,8 @@ func (s *Sidecar) RecordRun(ctx context.Context) error {
 func (s *Sidecar) Ended(ctx context.Context, r Report) error {
 	client := s.at(s.Control())
 	client.Start = s.start.swap(Start{}).Number
-	client.Cause, client.Killed = r.Cause, r.Killed
+	client.Cause = r.Cause
+	client.Killed = r.Killed
 	s.swapHold(hold{}).close()
 	path := "/v1/stopped"
 	if r.Outcome != Interrupted {

@@ -81,7 +81,8 @@ func NewStateMachine(now time.Duration, s Settings) *StateMachine {
 // Step handles one event. The result is valid until the next step.
 func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 	m.command.longestGap = max(m.command.longestGap, now-m.now)
-	m.now, m.effects = now, m.effects[:0]
+	m.now = now
+	m.effects = m.effects[:0]
 	switch e.Kind {
 	case Signalled:
 		m.exits.noteSignal(receivedSignal{e.Signal, now, m.phase == running && m.command.orphansBy == 0})
@@ -117,9 +118,11 @@ func (m *StateMachine) emit(e Effect) { m.effects = append(m.effects, e) }
 
 // commandGone decides what follows a start.
 func (m *StateMachine) commandGone(result Result, err error) {
-	c, asked := &m.command, m.exits.asked()
+	c := &m.command
+	asked := m.exits.asked()
 	if errors.Is(err, ErrTooLate) && asked {
-		result, err = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}, nil
+		result = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}
+		err = nil
 	}
 	interrupted := c.interrupted || result.Interrupted
 	m.wait = leaseWait{began: m.now}
@@ -134,13 +137,13 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Failed, &Effect{Kind: Exit, Err: err})
 	case interrupted && !asked && m.ExitOnLoss:
 		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: errLostBefore.Error()}})
-	case interrupted && !asked:
+	case interrupted && !asked: // only the term has ended, so the command starts again in the next one
 		m.report(Interrupted, nil)
 	case result.Code != 0 && !asked:
 		m.report(Failed, &Effect{Kind: Exit, Code: result.Code})
-	case result.Code != 0, c.runID == "":
+	case result.Code != 0, c.runID == "": // there is no successful run to record
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
-	case interrupted:
+	case interrupted: // only a holder can record a run (rule 21)
 		m.report(Finished, exitAfterRecord(errLostBefore))
 	case m.InPod && m.exits.askedWhileRunning():
 		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
@@ -165,7 +168,8 @@ func exitAfterRecord(err error) *Effect {
 
 // report ends a start. Afterwards the guard exits, or waits again if exit is nil.
 func (m *StateMachine) report(outcome Outcome, exit *Effect) {
-	m.phase, m.exit = reporting, exit
+	m.phase = reporting
+	m.exit = exit
 	m.ended.Outcome = outcome
 	m.emit(Effect{Kind: End, Report: m.ended, Limit: endTimeout})
 	m.ended = Report{}
@@ -185,7 +189,8 @@ func (m *StateMachine) stepEnding(e Event) {
 		m.Log.Info("end of the command not reported to the candidate: a hand-over may take up to a TTL",
 			"reason", e.Err.Error())
 	}
-	m.phase, m.wait.lastStartEnded = waiting, m.now
+	m.phase = waiting
+	m.wait.lastStartEnded = m.now
 	if m.exit != nil {
 		m.phase = exited
 		m.emit(*m.exit)

@@ -31,11 +31,13 @@ type leaseWait struct {
 
 // stepWaiting asks for a permit when the candidate is active, and starts the command with it.
 func (m *StateMachine) stepWaiting(e Event) {
-	end, refused := m.endOfWait(e), false
+	end := m.endOfWait(e)
+	refused := false
 	if end == nil && e.Kind == Replied {
 		refused = m.waitingReply(e.Reply)
 	}
-	if end == nil && (m.phase == waiting || refused) && m.now >= m.giveUpAt() {
+	lacksPermit := m.phase == waiting || refused
+	if end == nil && lacksPermit && m.now >= m.giveUpAt() {
 		end = &Effect{Kind: Exit, Err: m.giveUp()}
 	}
 	switch {
@@ -50,12 +52,13 @@ func (m *StateMachine) stepWaiting(e Event) {
 // endOfWait returns the exit that an event causes while no command runs, or nil.
 func (m *StateMachine) endOfWait(e Event) *Effect {
 	var err error
+	hungUp := e.Signal == syscall.SIGHUP && !m.Init
 	switch {
 	case e.Kind == Broken:
 		err = e.Err
 	case e.Kind == Replied && e.Reply.State == election.StateRan:
 		err = &exit.Error{Code: 0, Text: "the command does not start: " + e.Reply.Reason}
-	case e.Kind == Signalled && (m.exits.asksToExit(e.Signal) || e.Signal == syscall.SIGHUP && !m.Init):
+	case e.Kind == Signalled && (m.exits.asksToExit(e.Signal) || hungUp):
 		err = endedBy(e.Signal)
 	case m.exits.guessed.number != 0:
 		err = endedBy(m.exits.guessed.number)
@@ -72,7 +75,8 @@ func (m *StateMachine) waitingReply(a Reply) (refused bool) {
 	switch {
 	case a.Sent < m.wait.lastStartEnded, m.phase == asking && a.Start != m.start.Number:
 	case valid && m.phase == waiting:
-		m.phase, m.start = asking, Start{Number: m.start.Number + 1, Term: a.Term}
+		m.phase = asking
+		m.start = Start{Number: m.start.Number + 1, Term: a.Term}
 		m.emit(Effect{Kind: Begin, Start: m.start})
 	case valid && a.Term == m.start.Term:
 		m.launch(a)
@@ -87,7 +91,8 @@ func (m *StateMachine) waitingReply(a Reply) (refused bool) {
 
 func (m *StateMachine) noteObstacle(a Reply) {
 	w := &m.wait
-	w.last, w.answered = a, w.answered || a.Err == nil
+	w.last = a
+	w.answered = w.answered || a.Err == nil
 	starting := m.now-w.began < startupTime
 	unnoticed := a.State == election.StateNoCommand && starting // the sidecar has not seen this guard connect yet
 	if reason := election.WithoutDigits(w.reason()); reason != w.logged && !unnoticed {
@@ -96,7 +101,8 @@ func (m *StateMachine) noteObstacle(a Reply) {
 	}
 	// Only a repair can end this wait. A log that has only errors would be silent otherwise.
 	faulty := a.Err != nil || slices.Contains(faultStates, a.State)
-	if faulty && !w.warned && !starting && m.now < m.giveUpAt() {
+	keepsWaiting := !starting && m.now < m.giveUpAt()
+	if faulty && keepsWaiting && !w.warned {
 		w.warned = true
 		m.Log.Error(nil, "the command cannot start: podlease exec keeps waiting for the lease", "reason", w.reason())
 	}

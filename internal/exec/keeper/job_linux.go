@@ -133,7 +133,8 @@ func (j *job) check(t *tree) {
 	childStopped := func(pid int) bool {
 		return pid != t.group() && groupOf(pid) == t.group() && strings.HasPrefix(statusField(pid, "State"), "T")
 	}
-	if t.suspended || j.guardHasTerminal() && slices.ContainsFunc(t.processes(), childStopped) {
+	childWaits := func() bool { return j.guardHasTerminal() && slices.ContainsFunc(t.processes(), childStopped) }
+	if t.suspended || childWaits() {
 		t.wantsTerminal = true
 		j.resume(t)
 	}

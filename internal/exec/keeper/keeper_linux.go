@@ -32,8 +32,11 @@ func Main() {
 	syscall.CloseOnExec(l.link)
 	syscall.CloseOnExec(l.hold)
 	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}, signals: received}
-	k.Signals, k.received = l.signals, map[syscall.Signal]time.Duration{}
-	k.arrivals, k.reporter, k.cpuLimited = k.guard.arrivals(), l.reporter, hasCPULimit(os.DirFS("/"))
+	k.Signals = l.signals
+	k.received = map[syscall.Signal]time.Duration{}
+	k.arrivals = k.guard.arrivals()
+	k.reporter = l.reporter
+	k.cpuLimited = hasCPULimit(os.DirFS("/"))
 	err := k.run(l)
 	if errno, failed := errors.AsType[syscall.Errno](err); failed {
 		k.status.Errno = uint32(errno)
@@ -195,8 +198,11 @@ func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
 		k.bystander = bystander{}
 	case pid != int(k.status.PID) || k.status.Exited:
 	case !state.Stopped():
-		k.status.Exited, k.status.Code, k.status.Signalled = true, exitCode(state), state.Signaled()
-		k.event.Exited, k.event.Signalled = true, state.Signaled()
+		k.status.Exited = true
+		k.status.Code = exitCode(state)
+		k.status.Signalled = state.Signaled()
+		k.event.Exited = true
+		k.event.Signalled = state.Signaled()
 	case !k.suspended:
 		k.status.Stops++
 		k.status.StopSignal = int32(state.StopSignal())

@@ -68,7 +68,8 @@ func unpackWords(packed string) (words []string) {
 		if err != nil || length < 0 || length > len(rest) {
 			return nil
 		}
-		words, packed = append(words, rest[:length]), rest[length:]
+		words = append(words, rest[:length])
+		packed = rest[length:]
 	}
 	return words
 }
@@ -88,7 +89,10 @@ func inheritedLaunch() (l launch, ok bool) {
 	if len(words) < 4 {
 		return launch{}, false
 	}
-	l.reporter.Control, l.reporter.Program, l.path, l.argv = words[0], words[1], words[2], words[3:]
+	l.reporter.Control = words[0]
+	l.reporter.Program = words[1]
+	l.path = words[2]
+	l.argv = words[3:]
 	l.env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, launchVariable) })
 	return l, true
 }

@@ -70,7 +70,8 @@ func RunningFor() (running bool, since time.Duration, err error) {
 		}
 		_, start, _ := strings.Cut(name, "/")
 		if n, err := strconv.ParseInt(start, 10, 64); err == nil {
-			running, started = true, max(started, time.Duration(n))
+			running = true
+			started = max(started, time.Duration(n))
 		}
 	}
 	if err := lines.Err(); err != nil {

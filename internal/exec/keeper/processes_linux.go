@@ -86,11 +86,13 @@ func visitDescendants(root int, skip map[int]bool, visit func(pid int)) []int {
 }
 
 func walk(root int, skip map[int]bool, childrenOf func(int) []int) []int {
-	found, seen := []int{root}, map[int]bool{root: true}
+	found := []int{root}
+	seen := map[int]bool{root: true}
 	for i := 0; i < len(found); i++ {
 		for _, child := range childrenOf(found[i]) {
 			if !skip[child] && !seen[child] {
-				found, seen[child] = append(found, child), true
+				found = append(found, child)
+				seen[child] = true
 			}
 		}
 	}

@@ -61,7 +61,8 @@ func (k *keeper) signal(sig syscall.Signal) {
 	case !k.ToGroup:
 		_ = syscall.Kill(int(k.status.PID), sig)
 	case sig == syscall.SIGTERM:
-		k.sigtermSent, k.withoutTERM = true, k.signalGroup(sig)
+		k.sigtermSent = true
+		k.withoutTERM = k.signalGroup(sig)
 	default:
 		_ = syscall.Kill(-int(k.status.PID), sig)
 	}
@@ -91,7 +92,8 @@ func (k *keeper) processes() []int {
 // signalGroup signals the command's group, and returns the processes of other groups. It lists them
 // first, so the list has no process that a signal handler starts to clean up.
 func (k *keeper) signalGroup(sig syscall.Signal) (others []int) {
-	group, all := int(k.status.PID), k.processes()
+	group := int(k.status.PID)
+	all := k.processes()
 	others = slices.DeleteFunc(all, func(pid int) bool { return groupOf(pid) == group })
 	// The kernel may give the number of an empty group to another process.
 	if !k.status.Exited || len(others) < len(all) || !procUsable() {

@@ -146,7 +146,8 @@ func (t *tree) follow() {
 
 func (t *tree) update(s status) {
 	before := t.status
-	t.status, t.unanswered = s, 0
+	t.status = s
+	t.unanswered = 0
 	t.endProbes()
 	select {
 	case <-t.main:
@@ -177,7 +178,8 @@ func (t *tree) keeperSignalled(sig syscall.Signal) {
 }
 
 func (t *tree) finish() {
-	t.status.Gone, t.command.current = true, nil
+	t.status.Gone = true
+	t.command.current = nil
 	_ = t.keeper.socket.Close()
 	t.marker.remove()
 	t.command.job.commandGone(t)
@@ -192,7 +194,8 @@ func (t *tree) childChanged(pid int, state syscall.WaitStatus) {
 	case pid == t.keeperPID:
 		t.keeperPID = 0
 	case pid == t.group() && !t.status.Exited: // the guard has adopted it
-		t.status.Exited, t.status.Code = true, exitCode(state)
+		t.status.Exited = true
+		t.status.Code = exitCode(state)
 	default:
 		delete(t.foreign, pid)
 	}
@@ -202,7 +205,10 @@ func (t *tree) childChanged(pid int, state syscall.WaitStatus) {
 // command that the guard may not stop, while the user has time to correct that.
 func (t *tree) check() {
 	t.unanswered++
-	if t.unanswered > maxUnanswered || t.unanswered > maxUnansweredAtEnd && t.ended() {
+	switch {
+	case t.unanswered > maxUnanswered:
+		t.killKeeper()
+	case t.unanswered > maxUnansweredAtEnd && t.ended():
 		t.killKeeper()
 	}
 	t.order(stopping.NoAction)

@@ -29,7 +29,8 @@ func (o *Options) openLease(log logr.Logger) (l guard.Leadership, end func(), er
 	}
 	options := nodes.Options(o.lease, o.identity.Name)
 	options.NoFencing = o.fencing == "off"
-	options.RunID, options.KeepFor = o.schedule.ID, o.schedule.KeepFor
+	options.RunID = o.schedule.ID
+	options.KeepFor = o.schedule.KeepFor
 	locker, err := o.redis.Open("podlease-exec", options, log)
 	if err != nil {
 		return nil, nil, err

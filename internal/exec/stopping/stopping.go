@@ -132,7 +132,8 @@ func New(s Settings) *StateMachine { return &StateMachine{Settings: s} }
 // guard has extended since. It carries out actions last, so a resumed job cannot act after its
 // deadline.
 func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
-	m.now, m.effects = now, m.effects[:0]
+	m.now = now
+	m.effects = m.effects[:0]
 	m.record(e)
 	if !m.started && now >= m.schedule.Refuse {
 		return append(m.effects, Effect{Kind: Refuse})
@@ -179,7 +180,9 @@ func (m *StateMachine) record(e Event) {
 		m.schedule = term.Schedule{}
 	}
 	if e.Exited {
-		m.exited, m.signalRestAt, m.restSignalled = true, m.now, false
+		m.exited = true
+		m.signalRestAt = m.now
+		m.restSignalled = false
 	}
 	if e.Signalled { // a supervisor may be about to signal the other processes too
 		m.signalRestAt += m.Patience
@@ -230,7 +233,8 @@ func (m *StateMachine) pass(sig syscall.Signal, exits bool) {
 // askToExit sends the stop signal at the end of the term. A command that has got another signal
 // instead gets it only if it outlives that one, shortly before SIGKILL.
 func (m *StateMachine) askToExit() {
-	waits := (m.stop == askedOtherwise || m.askedByKubelet) && m.now < m.schedule.SignalAll
+	gotOtherSignal := m.stop == askedOtherwise || m.askedByKubelet
+	waits := gotOtherSignal && m.now < m.schedule.SignalAll
 	if m.ended && m.stop <= askedOtherwise && !waits {
 		m.stop = askedByKeeper
 		m.enqueue(m.Stop, true)
@@ -267,7 +271,9 @@ func (m *StateMachine) sendDue() {
 			m.effects = append(m.effects, Effect{Kind: Signal, Signal: sig})
 		}
 	}
-	if !m.restSignalled && m.now >= m.signalRestAt && (m.exited || m.ended && m.now >= m.schedule.SignalAll) {
+	killIsNear := m.ended && m.now >= m.schedule.SignalAll
+	restMustExit := m.exited || killIsNear
+	if restMustExit && !m.restSignalled && m.now >= m.signalRestAt {
 		m.restSignalled = true
 		m.emit(SignalRest)
 	}
