@@ -157,7 +157,15 @@ func (p *Probes) Verdict(ctx context.Context, term string) (v Verdict) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.followTerm()
-	v.Passed = term != "" && term == p.term
+	// The role can change after the caller has read its term. The results are then those of the other
+	// role: a new holder's probes that have not run yet would look like a standby's failing container.
+	if term != p.term {
+		if term != "" {
+			v.Unready = "the term has ended"
+		}
+		return v
+	}
+	v.Passed = term != ""
 	for i := range p.entries {
 		switch e := &p.entries[i]; {
 		case e.fails:

@@ -157,3 +157,16 @@ func TestWithoutAListTheLastReportCounts(t *testing.T) {
 		}
 	})
 }
+
+func TestACallerThatHasMissedAChangeOfRoleGetsNoVerdictOfTheOtherRole(t *testing.T) {
+	withProbes(t, []probe.PodProbe{webReady}, func(p *probedPod) {
+		p.begin("first")
+		if v := p.Verdict(p.t.Context(), ""); v != (Verdict{}) {
+			p.t.Errorf("a standby that has just become active: %+v, want no failing container", v)
+		}
+		p.begin("")
+		if v := p.Verdict(p.t.Context(), "first"); v.Passed || v.Unready == "" {
+			p.t.Errorf("a term that has ended before its probe passed: %+v, want it to be unready", v)
+		}
+	})
+}
