@@ -23,7 +23,11 @@ func (a *appPorts) ordered(o protocol.Order, s state) {
 }
 
 func (a *appPorts) reported(r protocol.Report) {
-	a.shares, a.left = r.Shares, a.left || a.term != "" && r.Order >= a.order
+	a.shares = r.Shares
+	// The forwarder leaves the ports before it answers the order.
+	if a.term != "" && r.Order >= a.order {
+		a.left = true
+	}
 }
 
-func (a *appPorts) free(term string) bool { return !a.shares || a.term == term && a.left }
+func (a *appPorts) free(term string) bool { return !a.shares || (a.term == term && a.left) }

@@ -87,14 +87,16 @@ func (d *directory) publish(value string) {
 		}
 	}
 	clear(d.entries)
-	d.own, d.sentAt = value, 0
+	d.own = value
+	d.sentAt = 0
 }
 
 // refresh sends the requests that are due, and returns the time until the next ones.
 func (d *directory) refresh(now time.Duration, seeking bool) time.Duration {
 	op, interval := redlock.OpProbe, refreshInterval
 	if d.own != "" {
-		op, seeking = redlock.OpTake, !d.published()
+		op = redlock.OpTake
+		seeking = !d.published() // the clients of standbys may wait for the address
 	}
 	if seeking {
 		interval = urgentInterval
@@ -154,7 +156,8 @@ func (d *directory) remember(value string) {
 	}
 	h.Term = "" // a Pod has one secret for all its terms
 	if !slices.Contains(d.former, h) {
-		d.former = slices.Concat(d.former[max(len(d.former)+1-maxFormer, 0):], []protocol.Holder{h})
+		dropped := max(len(d.former)+1-maxFormer, 0)
+		d.former = slices.Concat(d.former[dropped:], []protocol.Holder{h})
 	}
 }
 
@@ -164,7 +167,8 @@ func (d *directory) holder() (newest protocol.Holder) {
 	var expires time.Duration
 	for _, e := range d.entries {
 		if h, ok := parseHolder(e.value); ok && e.expires > expires {
-			newest, expires = h, e.expires
+			newest = h
+			expires = e.expires
 		}
 	}
 	return newest

@@ -112,7 +112,8 @@ const (
 	holdInterval = 5 * time.Millisecond
 	// portsInterval is how often AwaitPorts checks the forwarder's report. portsPatience is below the
 	// time limit of podlease exec, which then asks again.
-	portsInterval, portsPatience = time.Millisecond, 400 * time.Millisecond
+	portsInterval = time.Millisecond
+	portsPatience = 400 * time.Millisecond
 )
 
 // AwaitPorts returns nil when the command of this term can listen at its ports.
@@ -169,9 +170,12 @@ const (
 func (f *Forwarder) Linger(quiet time.Duration, expected func() bool) {
 	f.change(func() { f.lingers = true })
 	start := boottime.Now()
-	for now, expectedAt := start, start; now < expectedAt+successorGap; now = boottime.Now() {
+	latestEnd := start + maxLingers*quiet
+	expectedAt := start // the last time at which a successor was known or expected
+	for now := start; now < expectedAt+successorGap; now = boottime.Now() {
 		report, up := f.Report()
-		if !up || now >= min(max(start, report.LastClient)+quiet, start+maxLingers*quiet) {
+		quietAt := max(start, report.LastClient) + quiet
+		if !up || now >= min(quietAt, latestEnd) {
 			return
 		}
 		time.Sleep(urgentInterval)
@@ -214,14 +218,17 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 	facts := f.facts(candidate)
 	f.mu.Lock()
 	u := f.permits.Update(now, facts)
-	orders, seeking := f.orders, f.permits.report.Seeking || f.lingers
+	orders := f.orders
+	seeking := f.permits.report.Seeking || f.lingers
 	f.holderKnown = u.Term == "" && facts.Other.IP.IsValid() && facts.Other.IP != f.cfg.PodIP
 	f.mu.Unlock()
 	var address string
 	if u.Term != "" { // also while requests finish, so that the forwarder sees the standbys' waiting clients
 		address = formatHolder(protocol.Holder{IP: f.cfg.PodIP, Term: u.Term, Secret: f.secret})
-		u.Order.Permit.Secret, u.Order.Former = f.secret, f.directory.former
+		u.Order.Permit.Secret = f.secret
+		u.Order.Former = f.directory.former
 	}
+	// Read the facts again. Otherwise a permit could follow a release that happened since the first read.
 	if u.Due && f.stands(u, f.facts(candidate)) {
 		orders.Put(u.Order)
 	}
@@ -241,7 +248,8 @@ func (f *Forwarder) stands(u Update, later Facts) bool {
 
 // serve serves one forwarder at a time.
 func (f *Forwarder) serve(ctx context.Context, ln net.Listener) {
-	for fault := ""; ; {
+	var fault string // of the last report, so that each fault causes one event
+	for {
 		conn, err := ln.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return

@@ -34,15 +34,15 @@ type Permits struct {
 	confirmed    bool          // the connected forwarder has confirmed its stop
 
 	readyTerm string        // the last term in which the app has been ready
-	warmAt    time.Duration // in that term; see protocol.Permit
-	unready   bool          // see protocol.Order
+	warmAt    time.Duration // the end of the probe's initial delay in that term
+	unready   bool          // the app wants no new clients
 	heldTerm  string        // the term in which new connections wait, or empty
 	heldUntil time.Duration
 
 	ports        appPorts
 	lastTerm     string // the last term in which the candidate has been active
 	failedTerm   string // the last term whose command has failed before it passed a probe
-	leftToOthers bool   // see protocol.AppPorts
+	leftToOthers bool   // another container may need the app's ports
 
 	commandTerm string        // the last term in which a command ran
 	orderAt     time.Duration // when the next order is due
@@ -91,11 +91,14 @@ type Update struct {
 // Update decides on the next order, and remembers its permit. The caller has read the facts after
 // the time now.
 func (p *Permits) Update(now time.Duration, f Facts) Update {
-	s, holder := p.state(f), f.Other
+	s := p.observe(f)
+	holder := f.Other
 	if s.term() != "" {
 		holder = protocol.Holder{}
 	}
-	due := p.changed(now, s) || now >= p.orderAt || p.sent.Holder != holder || p.grace != f.Ending.Grace
+	p.endHold(now, s)
+	hasNews := p.changed(s) || p.sent.Holder != holder || p.grace != f.Ending.Grace
+	due := hasNews || now >= p.orderAt
 	p.grace = f.Ending.Grace
 	if due {
 		p.order(now, s, holder)
@@ -113,19 +116,24 @@ func (p *Permits) Update(now time.Duration, f Facts) Update {
 // Standby. Neither can happen once the order is recorded, so facts that the caller reads after
 // Update show both cases.
 func (p *Permits) Stands(u Update, later Facts) bool {
-	s := p.state(later)
-	return s.term() == u.Term && s.Active() == u.active && (s.standby || !u.Order.Standby)
+	s := p.observe(later)
+	wronglyStandby := u.Order.Standby && !s.standby
+	return s.term() == u.Term && s.Active() == u.active && !wronglyStandby
 }
 
-func (p *Permits) state(f Facts) state {
+// observe records the terms in the facts, and returns what a permit depends on.
+func (p *Permits) observe(f Facts) state {
 	if f.HasCommand {
 		p.commandTerm = f.Term
 	}
 	if f.Active() {
 		p.lastTerm = f.Term
 	}
+	stoppedByExec := f.Term == p.commandTerm
+	stoppedByKubelet := f.Ending.Deleted() && (f.Draining || p.stepsDown)
 	s := state{
-		Leadership: f.Leadership, toldToStop: f.Term == p.commandTerm || f.Ending.Deleted() && (f.Draining || p.stepsDown),
+		Leadership:  f.Leadership,
+		toldToStop:  stoppedByExec || stoppedByKubelet,
 		awaitsPorts: f.Active() && !p.PortsFree(f.Term),
 		appCloses:   !f.Active() && f.Ending.Planned && f.Term != "" && f.HasCommand,
 	}
@@ -167,7 +175,8 @@ func (p *Permits) SetUnready(unready bool) { p.unready = unready }
 // Hold makes the new connections of a term wait, also after a drain and a resume (rule 25).
 func (p *Permits) Hold(now time.Duration, term string) {
 	if present := p.sent.Permit.Term; present == "" || present == term {
-		p.heldTerm, p.heldUntil = term, now+p.stopBudget
+		p.heldTerm = term
+		p.heldUntil = now + p.stopBudget
 	}
 }
 
@@ -180,13 +189,15 @@ type state struct {
 	// awaitsPorts delays the permit until the forwarder has left the app's ports. So the candidate need
 	// not wait for a deadline if the forwarder is frozen.
 	awaitsPorts bool
-	standby     bool // see protocol.AppPorts
-	appCloses   bool // see protocol.Permit
+	standby     bool // there is no permit, and no command runs
+	appCloses   bool // a command still runs after a planned end, and closes its idle connections itself
 }
 
 // term returns the term that has a permit, or an empty string.
 func (s state) term() string {
-	if s.Active() && !s.awaitsPorts || s.Ending.Planned && s.toldToStop {
+	serves := s.Active() && !s.awaitsPorts
+	finishes := s.Ending.Planned && s.toldToStop
+	if serves || finishes {
 		return s.Term
 	}
 	return ""
@@ -216,25 +227,33 @@ func (p *Permits) stage(s state) protocol.Stage {
 	return protocol.Serving
 }
 
-// changed ends a hold whose time has passed, and reports whether the forwarder needs a new permit
-// at once.
-func (p *Permits) changed(now time.Duration, s state) bool {
-	p.endHold(now, s)
-	return p.sent.Permit.Term != s.term() || p.sent.Permit.Stage != p.stage(s) ||
-		p.sent.Permit.AppCloses != s.appCloses || p.sent.AppPorts != p.appPorts(s) ||
-		p.sent.Unready != p.unready || s.awaitsPorts && p.ports.term != s.Term
+// changed reports whether the forwarder needs a new permit at once. The caller has called endHold.
+func (p *Permits) changed(s state) bool {
+	last := p.sent.Permit
+	permitDiffers := last.Term != s.term() || last.Stage != p.stage(s) || last.AppCloses != s.appCloses
+	orderDiffers := p.sent.AppPorts != p.appPorts(s) || p.sent.Unready != p.unready
+	mustAskForPorts := s.awaitsPorts && p.ports.term != s.Term
+	return permitDiffers || orderDiffers || mustAskForPorts
 }
 
 // Connect records that a forwarder has connected. It gets an order at once.
-func (p *Permits) Connect() { p.connected, p.orderAt = true, 0 }
+func (p *Permits) Connect() {
+	p.connected = true
+	p.orderAt = 0
+}
 
 // Disconnect records the end of that connection, which confirms nothing.
 func (p *Permits) Disconnect() {
-	p.connected, p.confirmed, p.report = false, false, protocol.Report{}
-	p.granted, p.grantedUntil, p.earlierUntil = 0, 0, max(p.earlierUntil, p.grantedUntil)
+	p.connected = false
+	p.confirmed = false
+	p.report = protocol.Report{}
+	// That forwarder may still pass bytes until its deadline, whatever the next one reports.
+	p.earlierUntil = max(p.earlierUntil, p.grantedUntil)
+	p.granted = 0
+	p.grantedUntil = 0
 }
 
-// order returns the next order. The caller has read s after the time now.
+// order makes the next order, and records it as sent. The caller has read s after the time now.
 //
 // The number of an order comes from the clock, so a report for the sidecar's previous process
 // confirms nothing.
@@ -242,8 +261,8 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	last, term := p.sent.Permit, s.term()
 	// A longer permit for a silent forwarder would only delay the hand-over.
 	silent := term != "" && term == last.Term && p.report.Order < p.granted
-	changed := p.changed(now, s)
-	if silent && !changed {
+	p.endHold(now, s)
+	if silent && !p.changed(s) {
 		return p.sent
 	}
 	p.sent = protocol.Order{
@@ -263,25 +282,32 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	}
 	finishing := permit.Stage == protocol.Finishing
 	if finishing {
-		permit.Deadline, permit.FinishBy = now+s.HeldFor+p.stopBudget, now+s.Ending.FinishFor
+		permit.Deadline = now + s.HeldFor + p.stopBudget
+		permit.FinishBy = now + s.Ending.FinishFor
 	}
 	if silent {
 		permit.Deadline = min(permit.Deadline, last.Deadline)
 	}
-	// In the stage Finishing no connection opens, so a confirmed stop stays confirmed.
 	p.sent.Permit = permit
-	if p.connected && (!finishing || !p.confirmed) {
-		p.granted, p.grantedUntil, p.confirmed = p.sent.Number, max(p.grantedUntil, permit.Deadline), false
+	// In the stage Finishing no connection opens, so a confirmed stop stays confirmed.
+	staysStopped := finishing && p.confirmed
+	if p.connected && !staysStopped {
+		p.granted = p.sent.Number
+		p.grantedUntil = max(p.grantedUntil, permit.Deadline)
+		p.confirmed = false
 	}
 	return p.sent
 }
 
 // Receive records a report of the forwarder.
 func (p *Permits) Receive(now time.Duration, report protocol.Report) {
-	p.report, p.heard = report, now
+	p.report = report
+	p.heard = now
 	p.ports.reported(report)
+	// A report for an earlier order confirms nothing, because the last permit may still arrive.
 	if !report.Passing && report.Order >= p.granted {
-		p.grantedUntil, p.confirmed = 0, p.granted != 0 // before a permit, the report may be from an earlier link
+		p.grantedUntil = 0
+		p.confirmed = p.granted != 0 // before a permit, the report may be from an earlier link
 	}
 }
 

@@ -146,7 +146,8 @@ func TestAHoldDuringADrainOutlastsTheResume(t *testing.T) {
 	p, draining := granted(), state{Leadership: election.Leadership{Term: active.Term}}
 	p.order(2*s, draining, protocol.Holder{})
 	p.Hold(2*s, active.Term)
-	if p.changed(2*s, draining) || p.order(3*s, active, protocol.Holder{}).Permit.Stage != protocol.Signalled {
+	p.endHold(2*s, draining)
+	if p.changed(draining) || p.order(3*s, active, protocol.Holder{}).Permit.Stage != protocol.Signalled {
 		t.Errorf("%+v: want a hold from the resume on, because the command still gets its signal", p)
 	}
 }

@@ -39,23 +39,32 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	// default, and the API server does not call the webhook for such a Pod. A Pod that loses a label
 	// while it runs is no copy.
 	if !o.known {
-		o.known, o.stripped = true, cfg.Injected && (p.Labels[annotations.Injected] == "" || a[annotations.Status] == "")
+		o.known = true
+		lacksMarks := p.Labels[annotations.Injected] == "" || a[annotations.Status] == ""
+		o.stripped = cfg.Injected && lacksMarks
 		o.earlyExit = a[annotations.EarlyExit] // it is from before the sidecar's start
 	}
 	if at := a[annotations.EarlyExit]; at > o.earlyExit {
-		o.earlyExit, o.earlyExits = at, o.earlyExits+1
+		o.earlyExit = at
+		o.earlyExits++
 	}
 	o.onTrial = trialCanFail(a)
 	o.askedByRollout = a[annotations.AskedIn] != "" && a[annotations.AskedIn] == a[annotations.ActiveSince]
 	o.relieve = a[annotations.Relieve]
 	if !maps.Equal(a, o.last) {
-		o.changes, o.last = o.changes+1, maps.Clone(a)
+		o.changes++
+		o.last = maps.Clone(a)
 	}
-	o.copy = a[annotations.Copy] != annotations.CopyContend && (o.stripped || a[annotations.Copy] != "")
-	o.stepDown, o.turn, o.unready = a[annotations.StepDown], a[annotations.Turn], a[annotations.Unready]
+	isCopy := o.stripped || a[annotations.Copy] != ""
+	o.copy = isCopy && a[annotations.Copy] != annotations.CopyContend
+	o.stepDown = a[annotations.StepDown]
+	o.turn = a[annotations.Turn]
+	o.unready = a[annotations.Unready]
 	o.app = appContainer(a)
 	o.othersUnready = o.unready != "" && o.unready != o.app
-	o.lockPaused, o.conflict = a[annotations.LockPaused] != "", a[annotations.Conflict] != ""
+	o.lockPaused = a[annotations.LockPaused] != ""
+	o.conflict = a[annotations.Conflict] != ""
+
 	switch value := a[annotations.Paused]; value {
 	case "", annotations.False, annotations.True:
 		o.paused = value == annotations.True

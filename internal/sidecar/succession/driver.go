@@ -89,7 +89,7 @@ type Driver struct {
 	standbyReason string
 	unreadyAt     time.Time // the last step-down for a ready standby
 
-	servingTerm string // see Forwarding.OnReady
+	servingTerm string // the last term that Forwarding.OnReady has got
 	noSuccessor atomic.Bool
 }
 
@@ -139,26 +139,35 @@ func (d *Driver) Run(ctx context.Context) {
 // never contends.
 func (d *Driver) Step(ctx context.Context) {
 	d.readPod()
-	now, l := time.Since(d.start), d.cfg.Candidate.Leadership()
+	now := time.Since(d.start)
+	l := d.cfg.Candidate.Leadership()
 	f := facts{
-		pod: d.pod, holder: l.Holder, otherHolder: l.Holder != "" && l.Holder != l.Identity,
-		contends: l.State == election.StateHeldByOther || l.State == election.StateContending, others: d.offers.others(now),
-		podEnds: l.Ending.Deleted() || l.State == election.StateShuttingDown, relief: d.reliefs.offered(now),
+		pod:         d.pod,
+		holder:      l.Holder,
+		otherHolder: l.Holder != "" && l.Holder != l.Identity,
+		contends:    l.State == election.StateHeldByOther || l.State == election.StateContending,
+		others:      d.offers.others(now),
+		podEnds:     l.Ending.Deleted() || l.State == election.StateShuttingDown,
+		relief:      d.reliefs.offered(now),
 	}
 	if l.Active() {
-		f.term, f.retired, f.others = l.Term, l.Ending.Deleted(), max(f.others, d.fallbacks.others(now))
+		f.term = l.Term
+		f.retired = l.Ending.Deleted()
+		f.others = max(f.others, d.fallbacks.others(now)) // a holder accepts either kind of offer
 	}
-	why := d.observeApp(ctx, &f)
+	whyUnready := d.observeApp(ctx, &f)
+
 	s := d.stateMachine.decide(now, f)
+
 	d.offers.offer(now, s.offer)
 	d.noSuccessor.Store(f.podEnds && f.others == noOffer)
-	d.offers.hurry = f.podEnds
+	d.offers.hurry = f.podEnds // the end of the Pod waits for the answer
 	d.offers.ask(now, s.ask)
 	d.fallbacks.offer(now, s.fallback)
 	d.fallbacks.ask(now, s.ask && l.Active())
 	d.reliefs.apply(now, s.relief, l.Holder)
 	d.apply(s)
-	d.endTerm(s.end, l.FencingToken, why)
+	d.endTerm(s.end, l.FencingToken, whyUnready)
 }
 
 func (d *Driver) readPod() {
@@ -202,7 +211,8 @@ func (d *Driver) apply(s standing) {
 func (d *Driver) endTerm(e end, token uint64, whyUnready string) {
 	// The rest lasts until a standby of the lowest priority and an old revision has contended, after
 	// 3/8 of the TTL. If that standby fails, for example in a trial, this candidate soon takes over again.
-	c, rest := d.cfg.Candidate, max(5*time.Second, d.cfg.Locker.Options().TTL*2/5+time.Second)
+	rest := max(5*time.Second, d.cfg.Locker.Options().TTL*2/5+time.Second)
+	c := d.cfg.Candidate
 	if e != endNone {
 		c.Explain(e.cause(d.pod))
 	}
@@ -245,8 +255,11 @@ func (d *Driver) logRequest(refusal error) {
 // observeApp adds the facts about the app. It returns why the app is unready.
 func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	command := d.cfg.Command != nil
-	if command && f.term != d.stateMachine.last.term || !command && d.appStart.IsZero() {
-		d.watchApp(ctx, !command || f.term != "")
+	switch {
+	case command && f.term != d.stateMachine.last.term: // a command starts and ends with each term
+		d.restartChecks(ctx, f.term != "")
+	case !command && d.appStart.IsZero(): // any other app runs all the time
+		d.restartChecks(ctx, true)
 	}
 	if d.health != nil {
 		_, why = d.health.Healthy()
@@ -256,7 +269,8 @@ func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	}
 	if d.cfg.Required != nil { // the app may have recovered already, because it no longer leads
 		verdicts := d.cfg.Required.Verdicts()
-		f.requiredFailed, d.verdicts = why != "" || verdicts != d.verdicts, verdicts
+		f.requiredFailed = why != "" || verdicts != d.verdicts
+		d.verdicts = verdicts
 	}
 	if command {
 		why = d.observeCommand(ctx, f.term, why)
@@ -272,10 +286,11 @@ func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	return why
 }
 
-// watchApp forgets the earlier checks. If the app runs, it begins new ones.
-func (d *Driver) watchApp(ctx context.Context, runs bool) {
+// restartChecks forgets the earlier checks. If the app runs, it begins new ones.
+func (d *Driver) restartChecks(ctx context.Context, runs bool) {
 	d.stopCheck()
-	d.health, d.appStart = d.cfg.Required, time.Time{}
+	d.health = d.cfg.Required
+	d.appStart = time.Time{}
 	if !runs {
 		return
 	}
@@ -287,7 +302,8 @@ func (d *Driver) watchApp(ctx context.Context, runs bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { health.Run(ctx) })
-	d.health, d.stopCheck = health, func() {
+	d.health = health
+	d.stopCheck = func() {
 		cancel()
 		running.Wait()
 	}
@@ -295,23 +311,25 @@ func (d *Driver) watchApp(ctx context.Context, runs bool) {
 
 // observeCommand adds the Pod's other probes to the result of Check, and reports each change.
 func (d *Driver) observeCommand(ctx context.Context, term, unhealthy string) (whyUnready string) {
-	v, reason := d.cfg.Command.Verdict(ctx, term), ""
+	v := d.cfg.Command.Verdict(ctx, term)
+	var readyTerm, standbyReason string
 	switch {
 	case term != "":
+		if unhealthy == "" && v.Passed {
+			readyTerm = term
+		}
 	case time.Since(d.unreadyAt) < wasUnreadyFor:
-		reason = annotations.WasUnready
+		standbyReason = annotations.WasUnready
 	case v.Unready != "":
-		reason = annotations.ContainerFails
+		standbyReason = annotations.ContainerFails
 	}
 	if unhealthy != "" && time.Since(d.appStart) < workload.HurryFor {
-		d.health.Hurry()
+		d.health.Hurry() // the Service waits for the first success of a starting command
 	}
-	if unhealthy != "" || !v.Passed {
-		term = ""
-	}
-	if term != d.readyTerm || reason != d.standbyReason {
-		d.readyTerm, d.standbyReason = term, reason
-		d.cfg.OnApp(term, reason)
+	if readyTerm != d.readyTerm || standbyReason != d.standbyReason {
+		d.readyTerm = readyTerm
+		d.standbyReason = standbyReason
+		d.cfg.OnApp(readyTerm, standbyReason)
 	}
 	return cmp.Or(unhealthy, v.Unready)
 }

@@ -19,9 +19,15 @@ type Forwarding struct {
 // advise changes the advice for a Pod with a forwarder. A standby offers to take over even if its
 // app has no readiness probe. A Pod that is about to end asks whether a standby offers that.
 func (fw *Forwarding) advise(a advice, f facts, ranked bool) advice {
-	a.shed = a.shed && fw != nil
-	if fw != nil {
-		a.offer, a.ask = a.offer || f.contends && !ranked, a.ask || f.podEnds
+	if fw == nil {
+		a.shed = false // only a forwarder can refuse clients
+		return a
+	}
+	if f.contends && !ranked {
+		a.offer = true
+	}
+	if f.podEnds {
+		a.ask = true
 	}
 	return a
 }
@@ -46,16 +52,22 @@ func (d *Driver) reportReady(f facts, whyUnready string) {
 	if d.cfg.Forwarding == nil || f.term == "" || f.term == d.servingTerm {
 		return
 	}
-	ready := whyUnready == "" && (d.cfg.Command != nil || f.pod.unready == "")
-	if d.health != nil {
+	var ready bool
+	switch {
+	case d.health != nil:
 		ready, _ = d.health.Healthy()
+	case d.cfg.Command != nil:
+		ready = whyUnready == ""
+	default:
+		ready = whyUnready == "" && f.pod.unready == ""
 	}
-	if ready {
-		d.servingTerm = f.term
-		var delay time.Duration
-		if d.cfg.Probe != nil {
-			delay = max(d.cfg.Probe.InitialDelay()-time.Since(d.appStart), 0)
-		}
-		d.cfg.Forwarding.OnReady(f.term, delay)
+	if !ready {
+		return
 	}
+	d.servingTerm = f.term
+	var delay time.Duration
+	if d.cfg.Probe != nil {
+		delay = max(d.cfg.Probe.InitialDelay()-time.Since(d.appStart), 0)
+	}
+	d.cfg.Forwarding.OnReady(f.term, delay)
 }

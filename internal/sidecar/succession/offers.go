@@ -67,10 +67,12 @@ func newOffers(locker *redlock.Locker, name string) *offers {
 // load does not grow with the number of nodes. The key outlasts one failed node.
 func (o *offers) offer(now time.Duration, wanted bool) {
 	ignore := func(redlock.Reply, error) {} // the candidate reports the errors of nodes
+	due := !o.offering || now >= o.offerAt
 	switch {
-	case wanted && (!o.offering || now >= o.offerAt):
+	case wanted && due:
 		o.nodes[o.next].Send(o.request(redlock.OpTake), ignore)
-		o.next, o.offerAt = (o.next+1)%len(o.nodes), now+o.interval
+		o.next = (o.next + 1) % len(o.nodes)
+		o.offerAt = now + o.interval
 	case !wanted && o.offering:
 		for _, node := range o.nodes {
 			node.Send(o.request(redlock.OpRelease), ignore)
@@ -82,18 +84,22 @@ func (o *offers) offer(now time.Duration, wanted bool) {
 // ask asks all nodes for an offer, once in each interval.
 func (o *offers) ask(now time.Duration, wanted bool) {
 	if !wanted {
-		o.round, o.state = nil, offerUnknown
+		o.round = nil
+		o.state = offerUnknown
 		return
 	}
-	pause := max(o.interval, o.timeout)
-	if o.hurry && o.round != nil && int(o.round.replies.Load()) == len(o.nodes) {
-		pause = tick / 2
-	}
-	if o.round != nil && now < o.askedAt+pause {
-		return
+	if o.round != nil {
+		wait := max(o.interval, o.timeout)
+		if o.hurry && o.allReplied() {
+			wait = tick / 2
+		}
+		if now < o.askedAt+wait {
+			return
+		}
 	}
 	r := &round{}
-	o.round, o.askedAt = r, now
+	o.round = r
+	o.askedAt = now
 	for _, node := range o.nodes {
 		node.Send(o.request(redlock.OpProbe), func(reply redlock.Reply, err error) {
 			if err == nil && reply.Outcome == redlock.Held && reply.Owner != o.token {
@@ -104,12 +110,14 @@ func (o *offers) ask(now time.Duration, wanted bool) {
 	}
 }
 
-// others returns the last answer to ask.
+func (o *offers) allReplied() bool { return int(o.round.replies.Load()) == len(o.nodes) }
+
+// others returns the last answer to ask. While a round is open, that is the answer of the round before.
 func (o *offers) others(now time.Duration) offerState {
 	if o.round == nil {
 		return offerUnknown
 	}
-	complete := int(o.round.replies.Load()) == len(o.nodes) || now >= o.askedAt+o.timeout
+	complete := o.allReplied() || now >= o.askedAt+o.timeout
 	switch {
 	case o.round.offered.Load():
 		o.state = offered

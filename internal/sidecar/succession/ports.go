@@ -7,7 +7,8 @@ const (
 	usualStart = 15 * time.Second
 	// headStart is how long a container that has exited early gets to listen first. It doubles with each
 	// further exit, up to maxHeadStart, which is longer than such a container has run.
-	headStart, maxHeadStart = 5 * time.Second, 80 * time.Second
+	headStart    = 5 * time.Second
+	maxHeadStart = 80 * time.Second
 	// forgetAfter is how long an early exit counts. It is longer than the kubelet's longest back-off.
 	forgetAfter = 10 * time.Minute
 )
@@ -20,28 +21,35 @@ const (
 // During the head start that follows, the Pod refuses clients. So a container gets one only if it has
 // exited soon after its start, as a program does whose port is in use.
 type otherContainers struct {
-	unready  bool
-	since    time.Duration // the last early exit, or change of unready
-	exits    int
-	exitAt   time.Duration
-	wait     time.Duration // the head start after the last early exit
-	restarts bool          // that head start has not ended yet
+	unready     bool
+	since       time.Duration // the last early exit, or change of unready
+	exits       int
+	exitAt      time.Duration
+	wait        time.Duration // the head start after the last early exit
+	inHeadStart bool          // that head start has not ended yet
 }
 
+// mayNeedPorts records what the Pod shows, and reports whether the forwarder must leave the ports now.
 func (o *otherContainers) mayNeedPorts(now time.Duration, pod orders) bool {
 	if pod.earlyExits != o.exits {
 		if now >= o.exitAt+forgetAfter {
 			o.wait = 0
 		}
 		o.wait = min(max(2*o.wait, headStart), maxHeadStart)
-		o.exits, o.exitAt, o.since, o.restarts = pod.earlyExits, now, now, true
+		o.exits = pod.earlyExits
+		o.exitAt = now
+		o.since = now
+		o.inHeadStart = true
 	}
 	if pod.othersUnready != o.unready {
-		o.unready, o.since = pod.othersUnready, now
+		o.unready = pod.othersUnready
+		o.since = now
 	}
 	if o.unready {
-		return o.restarts || now >= o.since+usualStart
+		return o.inHeadStart || now >= o.since+usualStart
 	}
-	o.restarts = o.restarts && now < o.since+o.wait
-	return o.restarts
+	if now >= o.since+o.wait {
+		o.inHeadStart = false
+	}
+	return o.inHeadStart
 }

@@ -23,7 +23,7 @@ const (
 
 // app describes the app and its probe.
 type app struct {
-	ranked   bool          // its readiness decides which candidate is next
+	ranked   bool          // its readiness decides which candidate is next; false without any probe
 	command  bool          // it runs only while the candidate is active
 	required bool          // the candidate ends its term by itself if the app fails the probe
 	probed   bool          // the sidecar runs the probe itself
@@ -72,61 +72,87 @@ const (
 type readiness struct {
 	app
 	last             facts
-	since            time.Duration // the last change of the term or of the readiness
+	changedAt        time.Duration // the last change of the term or of the readiness
 	progress         progress
 	wasReady         bool // in this term, however briefly
 	succession       succession
 	failedAtHandOver bool          // the app failed its own probe when the last hand-over began
 	handOvers        int           // since the app last worked as the holder
 	staleUntil       time.Duration // until then, "ready" may be a result from the last term
-	keepUntil        time.Duration // see catchUp
-	yieldUntil       time.Duration // see offerGap
+	keepUntil        time.Duration // an unready holder keeps the role until then, so that its app can catch up
+	yieldUntil       time.Duration // a ready standby counts as present until then, even without its offer
 }
 
+// advise records the facts, and returns what the candidate should do now.
 func (r *readiness) advise(now time.Duration, f facts) (a advice) {
 	r.record(now, f)
-	readyStandby := f.others != noOffer || now < r.yieldUntil
 	switch {
 	case !r.ranked:
 	case f.term != "":
-		a.tolerate = r.required && r.handOvers > 0
-		endsAnyway := f.retired || f.requiredFailed && !a.tolerate
-		unready := !f.ready && !endsAnyway
-		a.ask = unready && now >= r.since+r.wait(f)
-		// During a start, clients do better to wait. And an app that passes its own probe can serve them,
-		// although another container is unready, or the kubelet's verdict is out of date.
-		a.shed = unready && r.wasReady && f.failing
-		a.handOver = a.ask && f.others == offered && now >= r.keepUntil && r.succession != handingOver
-	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
-		a.ask, a.yield = true, readyStandby
-	case f.contends:
-		passes := f.ready && !f.failing && now >= r.staleUntil
-		available := passes && r.succession != handingOver
-		// A standby's command does not run, so only its last term shows whether it works.
-		failed := r.command && r.handOvers > 0
-		a.offer, a.fallback, a.ask = available && !failed, available && failed, !f.ready || failed
-		a.yield = a.ask && readyStandby
+		a = r.adviseHolder(now, f)
+	default:
+		a = r.adviseStandby(now, f)
 	}
 	if a.handOver {
 		r.succession = handingOver
 		r.handOvers++
 		r.failedAtHandOver = f.failing
 	}
-	a.yield = a.yield || r.succession == handingOver
-	// The stop can take the whole grace period. Clients that wait for so long would overload the next app.
-	failedAppStops := r.succession == handingOver && r.failedAtHandOver
-	a.shed = r.isLenient(f) && (a.shed || failedAppStops)
+	if r.succession == handingOver {
+		// Otherwise this candidate could win the lease back before the ready standby gets it.
+		a.yield = true
+		// The stop can take the whole grace period. Clients that wait for so long would overload the next app.
+		a.shed = a.shed || r.failedAtHandOver
+	}
+	a.shed = a.shed && r.isLenient(f)
 	return a
 }
 
-// wait returns how long an unready holder keeps the role. If its app has not worked since the last
-// hand-over, all Pods may have the same problem, and the role would move from Pod to Pod without
-// end.
-func (r *readiness) wait(f facts) (wait time.Duration) {
-	if r.progress == starting || r.handOvers > 0 {
-		wait = r.startup + unreadyWait<<min(r.handOvers, maxDoublings)
+func (r *readiness) adviseHolder(now time.Duration, f facts) (a advice) {
+	a.tolerate = r.required && r.handOvers > 0
+	probeEndsTerm := f.requiredFailed && !a.tolerate
+	if f.ready || f.retired || probeEndsTerm { // in the last two cases, the term ends anyway
+		return a
 	}
-	if r.isLenient(f) && r.liveness && r.wasReady && !f.pod.othersUnready {
+	// During a start, clients do better to wait. And an app that passes its own probe can serve them,
+	// although another container is unready, or the kubelet's verdict is out of date.
+	a.shed = r.wasReady && f.failing
+
+	a.ask = now >= r.changedAt+r.keepsRoleFor(f)
+	successorWaits := f.others == offered && now >= r.keepUntil
+	a.handOver = a.ask && successorWaits && r.succession != handingOver
+	return a
+}
+
+func (r *readiness) adviseStandby(now time.Duration, f facts) (a advice) {
+	switch {
+	case r.succession == failedProbe: // the app may pass again as a standby, but another Pod should lead
+		a.ask = true
+	case f.contends:
+		passes := f.ready && !f.failing && now >= r.staleUntil
+		available := passes && r.succession != handingOver
+		// A standby's command does not run, so only its last term shows whether it works.
+		failedAsHolder := r.command && r.handOvers > 0
+		a.offer = available && !failedAsHolder
+		a.fallback = available && failedAsHolder
+		a.ask = !f.ready || failedAsHolder
+	}
+	// If no other standby is ready, yielding would only leave the lock without a holder for longer.
+	otherMayBeReady := f.others != noOffer || now < r.yieldUntil
+	a.yield = a.ask && otherMayBeReady
+	return a
+}
+
+// keepsRoleFor returns how long an unready holder keeps the role.
+func (r *readiness) keepsRoleFor(f facts) (wait time.Duration) {
+	// If the app has not worked since the last hand-over, all Pods may have the same problem, and the
+	// role would move from Pod to Pod without end.
+	if r.progress == starting || r.handOvers > 0 {
+		wait = r.startup + (unreadyWait << min(r.handOvers, maxDoublings))
+	}
+	// The app's liveness probe says nothing about another container.
+	probablyBusy := r.isLenient(f) && r.liveness && r.wasReady
+	if probablyBusy && !f.pod.othersUnready {
 		wait = max(wait, livenessWait)
 	}
 	return wait
@@ -138,7 +164,7 @@ func (r *readiness) isLenient(f facts) bool { return r.lenient && !f.pod.onTrial
 
 func (r *readiness) record(now time.Duration, f facts) {
 	if f.term != r.last.term || f.ready != r.last.ready {
-		r.since = now
+		r.changedAt = now
 	}
 	switch f.term {
 	case r.last.term:
@@ -156,41 +182,57 @@ func (r *readiness) record(now time.Duration, f facts) {
 	if f.others == noOffer {
 		r.keepUntil = now + catchUp
 	}
-	switch {
-	case !f.ready:
-		r.staleUntil = 0
-	case f.term == "":
-	case now >= r.since+r.lag:
-		r.progress = worked
-		if !r.isLenient(f) || now >= r.since+recoveredAfter {
-			r.handOvers = 0
-		}
-	case r.probed:
-		r.progress = max(r.progress, started)
+	if !f.ready {
+		r.staleUntil = 0 // the probe has caught up, so its next success is a new one
 	}
-	r.wasReady = f.ready || r.wasReady && f.term == r.last.term
+	if f.ready && f.term != "" {
+		r.recordReadyHolder(now-r.changedAt, f)
+	}
+	if f.term != r.last.term {
+		r.wasReady = false
+	}
+	r.wasReady = r.wasReady || f.ready
 	r.last = f
 }
 
-func (r *readiness) beginTerm(ready bool) {
-	switch {
-	case r.succession == moved && !r.command && !ready:
-		r.handOvers = 0 // the role is not what makes this app unready, so a ready standby can help
-	case r.required && (r.succession == unmoved || r.succession == failedProbe):
+// recordReadyHolder advances the progress of an app that has counted as ready for some time.
+func (r *readiness) recordReadyHolder(readyFor time.Duration, f facts) {
+	if readyFor < r.lag {
+		// The kubelet's verdict may still be from before the term. Only the sidecar's own check is recent.
+		if r.probed {
+			r.progress = max(r.progress, started)
+		}
+		return
+	}
+	r.progress = worked
+	if !r.isLenient(f) || readyFor >= recoveredAfter {
 		r.handOvers = 0
 	}
-	r.progress, r.succession = started, unmoved
+}
+
+func (r *readiness) beginTerm(ready bool) {
+	unreadyAsStandby := r.succession == moved && !r.command && !ready
+	succeedsItself := r.succession == unmoved || r.succession == failedProbe
+	switch {
+	case unreadyAsStandby: // the role is not what makes this app unready, so a ready standby can help
+		r.handOvers = 0
+	case r.required && succeedsItself: // the role does not circle, so the probe may end this term too
+		r.handOvers = 0
+	}
+	r.succession = unmoved
+	r.progress = started
 	if r.command {
 		r.progress = starting
 	}
 }
 
-func (r *readiness) endTerm(now time.Duration, blocked bool) {
+func (r *readiness) endTerm(now time.Duration, byRequiredProbe bool) {
 	switch {
-	case !blocked && !r.command: // some apps are ready only while they lead
+	case !byRequiredProbe && !r.command: // some apps are ready only while they lead
 		r.staleUntil = now + r.lag
-	case blocked && r.succession != handingOver:
+	case byRequiredProbe && r.succession != handingOver:
 		r.succession = failedProbe
+		// An app that fails as soon as it leads may do so in each Pod. Its next term tolerates the probe.
 		if r.progress != worked {
 			r.handOvers++
 		}

@@ -55,15 +55,22 @@ type reliefAdvice struct {
 
 func (r *relief) advise(now time.Duration, f facts) (a reliefAdvice) {
 	if f.term != r.term {
-		r.term, r.since = f.term, now
+		r.term = f.term
+		r.since = now
 	}
 	a.listen = r.listens && f.term != "" && now >= r.since+reliefAfter
 	if a.listen && f.relief == offered {
-		r.relieved, r.changes, r.since = true, f.pod.changes, now
-		a.listen, a.handOver = false, true
+		r.relieved = true
+		r.changes = f.pod.changes
+		r.since = now
+		a.listen = false
+		a.handOver = true
 	}
-	r.relieved = r.relieved && r.changes == f.pod.changes
+	if r.changes != f.pod.changes { // only a live kubelet shows new annotations
+		r.relieved = false
+	}
 	a.yield = r.relieved
+
 	holderGivenUp := f.pod.relieve != "" && f.pod.relieve == path.Base(f.holder)
 	readyStandby := f.contends && f.ready && !f.failing
 	a.relieve = holderGivenUp && readyStandby && !r.relieved
@@ -84,7 +91,8 @@ func newReliefs(cfg Config) *reliefs {
 		return nil
 	}
 	r := &reliefs{Relief: cfg.Relief, writes: newOffers(cfg.Locker, cfg.Lock), asks: newOffers(cfg.Locker, cfg.Lock)}
-	r.lock, r.asks.interval = r.asks.keys.Lock, reliefInterval
+	r.lock = r.asks.keys.Lock
+	r.asks.interval = reliefInterval
 	return r
 }
 
@@ -103,10 +111,11 @@ func (r *reliefs) apply(now time.Duration, a reliefAdvice, holder string) {
 	}
 	if a.relieve || a.listen {
 		keys := r.keysOf(now, holder)
-		if keys != r.writes.keys {
+		if keys != r.writes.keys { // withdraw the offer for the former holder
 			r.writes.offer(now, false)
 		}
-		r.writes.keys, r.asks.keys = keys, keys
+		r.writes.keys = keys
+		r.asks.keys = keys
 	}
 	r.writes.offer(now, a.relieve)
 	r.asks.ask(now, a.listen)
@@ -115,7 +124,8 @@ func (r *reliefs) apply(now time.Duration, a reliefAdvice, holder string) {
 func (r *reliefs) keysOf(now time.Duration, holder string) redlock.Keys {
 	if now >= r.readAt {
 		sum := sha256.Sum256(r.Cluster())
-		r.cluster, r.readAt = sum[:], now+clusterInterval
+		r.cluster = sum[:]
+		r.readAt = now + clusterInterval
 	}
 	sum := sha256.Sum256(append(r.cluster, holder...))
 	return redlock.Keys{Lock: r.lock + reliefSuffix + hex.EncodeToString(sum[:8])}

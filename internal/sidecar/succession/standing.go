@@ -21,13 +21,13 @@ type facts struct {
 	term           string // empty unless the candidate is active
 	holder         string // the identity of the holder; empty without one
 	otherHolder    bool
-	contends       bool // a standby that could acquire the lease
-	retired        bool // the app shuts down: it may fail its probe and still act
-	podEnds        bool // the Pod is about to end
-	ready          bool
-	requiredFailed bool // a required probe has called the app unhealthy since the last decision
-	failing        bool // the app's own last check failed, even if it still counts as ready
-	others         offerState
+	contends       bool       // a standby that could acquire the lease
+	retired        bool       // the app shuts down: it may fail its probe and still act
+	podEnds        bool       // the Pod is about to end
+	ready          bool       // all containers count as ready
+	requiredFailed bool       // a required probe has called the app unhealthy since the last decision
+	failing        bool       // the app's own last check failed, even if it still counts as ready
+	others         offerState // the offer of another standby to take over
 	relief         offerState // the offer to relieve this candidate
 }
 
@@ -163,5 +163,6 @@ func (m *stateMachine) record(now time.Duration, f facts) (asked bool, place str
 	if now < m.preferUntil {
 		place, _, _ = strings.Cut(f.pod.turn, " ")
 	}
-	return before.known && f.pod.stepDown != "" && f.pod.stepDown != before.stepDown, place
+	newRequest := f.pod.stepDown != "" && f.pod.stepDown != before.stepDown
+	return before.known && newRequest, place
 }

@@ -53,23 +53,29 @@ func (c *Command) change(do func(now time.Duration)) {
 	do(boottime.Clock()())
 }
 
-func (c *Command) ask(question func(now time.Duration) bool) (answer bool) {
-	c.change(func(now time.Duration) { answer = question(now) })
-	return answer
+// locked calls do with the mutex and the time, and returns its result. do may change the commands.
+func (c *Command) locked(do func(now time.Duration) bool) (result bool) {
+	c.change(func(now time.Duration) { result = do(now) })
+	return result
 }
 
 // Connect counts the podlease exec that id names as connected until the caller calls disconnect. It
 // returns false if too many are connected.
 func (c *Command) Connect(id string) (disconnect func(), ok bool) {
 	leadsContainer := reachContainer(id) == nil
-	return sync.OnceFunc(func() {
+	ok = c.locked(func(time.Duration) bool { return c.commands.Connect(id) })
+	disconnect = sync.OnceFunc(func() {
 		c.change(func(time.Duration) { c.commands.Disconnect(id) })
+		// A closed connection confirms no stop. But the kernel kills all processes of a container with
+		// its first one (rule 26 of docs/architecture.md).
 		if leadsContainer && containerEnds(id) {
 			c.change(func(now time.Duration) { c.commands.ConfirmAll(now, id) })
 		}
-	}), c.ask(func(time.Duration) bool { return c.commands.Connect(id) })
+	})
+	return disconnect, ok
 }
 
+// reachContainer returns nil while this podlease exec runs as the first process of its container.
 func reachContainer(id string) error {
 	socket, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: permits.ContainerSocket(id), Net: "unixgram"})
 	if err != nil {
@@ -89,18 +95,18 @@ func containerEnds(id string) bool {
 	return false
 }
 
-// Grant implements httpapi.Commands.
+// Grant records that a command lives or is about to start. It returns false if too many do.
 func (c *Command) Grant(s permits.Start) bool {
-	return c.ask(func(now time.Duration) bool { return c.commands.Grant(now, s) })
+	return c.locked(func(now time.Duration) bool { return c.commands.Grant(now, s) })
 }
 
-// Replied implements httpapi.Commands.
+// Replied gets the reply to each Grant, and reports a command that starts twice in one term.
 func (c *Command) Replied(s permits.Start, l election.Leadership) {
 	var term string
 	if l.Active() {
 		term = l.Term
 	}
-	restart := c.ask(func(time.Duration) bool { return c.commands.Replied(s, term) })
+	restart := c.locked(func(time.Duration) bool { return c.commands.Replied(s, term) })
 	if restart && c.OnEvent != nil {
 		c.OnEvent(election.Event{Kind: CommandRestarted, FencingToken: l.FencingToken,
 			Message: "podlease exec has restarted the command, because it could not renew its permit in time: " +
@@ -108,14 +114,14 @@ func (c *Command) Replied(s permits.Start, l election.Leadership) {
 	}
 }
 
-// Failed implements httpapi.Commands.
+// Failed reports that a command has exited with an error.
 func (c *Command) Failed() {
 	if c.OnFailed != nil {
 		c.OnFailed()
 	}
 }
 
-// Confirm implements httpapi.Commands.
+// Confirm records that all processes of a command are gone.
 func (c *Command) Confirm(s permits.Start) {
 	c.change(func(now time.Duration) { c.commands.Confirm(now, s) })
 }
@@ -123,8 +129,9 @@ func (c *Command) Confirm(s permits.Start) {
 // Hold counts the command of a podlease exec without permits as living until the caller calls end.
 // It returns false if too many live.
 func (c *Command) Hold(id string) (end func(), ok bool) {
-	return sync.OnceFunc(func() { c.change(func(time.Duration) { c.commands.EndHold(id) }) }),
-		c.ask(func(time.Duration) bool { return c.commands.Hold(id) })
+	ok = c.locked(func(time.Duration) bool { return c.commands.Hold(id) })
+	end = sync.OnceFunc(func() { c.change(func(time.Duration) { c.commands.EndHold(id) }) })
+	return end, ok
 }
 
 // Alive records a heartbeat.
@@ -142,7 +149,7 @@ func (c *Command) Started(container string, kind probe.Kind) bool {
 	return c.Probes != nil && c.Probes.Started(container, kind)
 }
 
-// Starting implements httpapi.Commands.
+// Starting returns nil when the command of this term can listen at its ports.
 func (c *Command) Starting(ctx context.Context, term string) error {
 	if c.OnStarting == nil {
 		return nil
@@ -159,19 +166,19 @@ func (c *Command) Stopping(ctx context.Context, term string) error {
 }
 
 // Live implements election.Commands.
-func (c *Command) Live() bool { return c.ask(c.commands.Live) }
+func (c *Command) Live() bool { return c.locked(c.commands.Live) }
 
 // Frozen implements election.Commands.
-func (c *Command) Frozen() bool { return c.ask(c.commands.Frozen) }
+func (c *Command) Frozen() bool { return c.locked(c.commands.Frozen) }
 
 // OthersRun reports whether a command may run although the podlease exec id has reported an end.
 func (c *Command) OthersRun(id string) bool {
-	return c.ask(func(now time.Duration) bool { return c.commands.OthersRun(now, id) })
+	return c.locked(func(now time.Duration) bool { return c.commands.OthersRun(now, id) })
 }
 
 // Obstacle implements election.Workload.
 func (c *Command) Obstacle() (state election.State, why string) {
-	if c.ask(c.commands.Present) {
+	if c.locked(c.commands.Present) {
 		return "", ""
 	}
 	return election.StateNoCommand, "no podlease exec is connected: " +

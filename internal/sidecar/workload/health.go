@@ -41,7 +41,10 @@ type HealthConfig struct {
 // become times, and the interval stays: with the probe's period, the verdict could come a whole
 // period after the kubelet's.
 func (c HealthConfig) WithProbe(s probe.Spec) HealthConfig {
-	c.Timeout, c.Failures, c.FailFor, c.PassFor = s.Timeout(), s.Failures(), s.FailFor(), s.PassFor()
+	c.Timeout = s.Timeout()
+	c.Failures = s.Failures()
+	c.FailFor = s.FailFor()
+	c.PassFor = s.PassFor()
 	return c
 }
 
@@ -109,7 +112,8 @@ func (h *Health) Tolerate(tolerated bool) {
 func (h *Health) Obstacle() (state election.State, why string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.reason == "" || h.tolerated && h.refusedAt.IsZero() {
+	listens := h.refusedAt.IsZero()
+	if h.reason == "" || (h.tolerated && listens) {
 		return "", ""
 	}
 	return election.StateUnhealthy, "app unhealthy: " + h.reason
@@ -177,11 +181,13 @@ func (h *Health) record(began time.Time, err error) {
 	if probe.Refused(err) {
 		h.refusedAt = began
 	}
-	if h.since.IsZero() || (err == nil) != (h.failed == 0) {
+	passed := err == nil
+	passedBefore := h.failed == 0
+	if h.since.IsZero() || passed != passedBefore {
 		h.since = began
 	}
 	lasted := began.Sub(h.since)
-	if err == nil {
+	if passed {
 		h.failed = 0
 		if lasted >= h.cfg.PassFor {
 			h.reason = ""
@@ -189,7 +195,9 @@ func (h *Health) record(began time.Time, err error) {
 		return
 	}
 	h.failed++
-	if h.reason != "" || h.failed >= h.cfg.Failures && lasted >= h.cfg.FailFor {
+	wasUnhealthy := h.reason != ""
+	reachesThreshold := h.failed >= h.cfg.Failures && lasted >= h.cfg.FailFor
+	if wasUnhealthy || reachesThreshold {
 		h.reason = summary(err)
 		h.verdicts++
 	}

@@ -20,7 +20,7 @@ const HurryFor = 10 * time.Second
 type Probes struct {
 	leadership func() election.Leadership
 	lives      func() bool // reports whether a process of the command lives
-	listed     bool
+	listed     bool        // the sidecar knows the probes of the Pod; otherwise one entry stands for all
 	checks     sync.WaitGroup
 
 	mu      sync.Mutex
@@ -39,12 +39,14 @@ type entry struct {
 
 // results are those of one probe since the term began or ended.
 type results struct {
-	succeeds bool
-	since    time.Time // all results since then were the same
-	passed   bool      // on a standby, this shows that the probe does not need the command
-	fails    bool      // on a standby, although it does not need the command
-	checking bool
-	checkAt  time.Time
+	succeeds bool      // the latest result
+	since    time.Time // all results since then were the same; zero before the first one
+	// passed says that the probe has reached its success threshold in this term. On a standby, it shows
+	// that the probe does not need the command.
+	passed         bool
+	failsAsStandby bool // it fails although it does not need the command
+	checking       bool
+	checkAt        time.Time // the earliest start of the next check
 }
 
 // Verdict says what the probes of the Pod show.
@@ -84,7 +86,8 @@ func (p *Probes) followTerm() {
 		l.Term = ""
 	}
 	if l.Term != p.term {
-		p.term, p.began = l.Term, l.Since
+		p.term = l.Term
+		p.began = l.Since
 		for i := range p.entries {
 			p.entries[i].results = results{}
 		}
@@ -97,11 +100,18 @@ func (p *Probes) Report(r probe.Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.followTerm()
-	if (p.term == "") != (r.Age == 0) || r.Age > time.Since(p.began) {
+	isStandby := p.term == ""
+	fromStandby := r.Age == 0
+	fromEarlierTerm := r.Age > time.Since(p.began)
+	if fromStandby != isStandby || fromEarlierTerm {
 		return
 	}
 	for i := range p.entries {
-		if e := &p.entries[i]; r.Container == "" && e.check == nil || r.Container == e.Container && r.Kind == e.Kind {
+		e := &p.entries[i]
+		named := r.Container == e.Container && r.Kind == e.Kind
+		// An older podlease exec names no probe. Its result counts for each one that the sidecar cannot run.
+		implied := r.Container == "" && e.check == nil
+		if named || implied {
 			p.record(e, r.Passed)
 		}
 	}
@@ -115,17 +125,24 @@ func (p *Probes) record(e *entry, succeeds bool) {
 		return
 	}
 	if e.since.IsZero() || succeeds != e.succeeds {
-		e.succeeds, e.since = succeeds, now
+		e.succeeds = succeeds
+		e.since = now
 	}
 	switch lasted := now.Sub(e.since); {
 	case !p.listed:
 		e.passed = succeeds
 	case p.term != "":
-		e.passed = e.passed || succeeds && lasted >= e.PassFor()
-	case succeeds: // a proxy may notice the end of the command late
-		e.passed, e.fails = e.passed || now.Sub(p.ranAt) >= e.Lag(), false
+		if succeeds && lasted >= e.PassFor() {
+			e.passed = true
+		}
+	case succeeds:
+		e.failsAsStandby = false
+		// A proxy may notice the end of the command late, so an earlier success proves nothing.
+		if now.Sub(p.ranAt) >= e.Lag() {
+			e.passed = true
+		}
 	default:
-		e.fails = e.passed && lasted >= e.FailFor()
+		e.failsAsStandby = e.passed && lasted >= e.FailFor()
 	}
 }
 
@@ -168,7 +185,7 @@ func (p *Probes) Verdict(ctx context.Context, term string) (v Verdict) {
 	v.Passed = term != ""
 	for i := range p.entries {
 		switch e := &p.entries[i]; {
-		case e.fails:
+		case e.failsAsStandby:
 			v.Unready = fmt.Sprintf("container %s fails its %s probe", e.Container, e.Kind)
 		case p.term == "" || e.passed:
 		case !p.listed:
@@ -181,13 +198,16 @@ func (p *Probes) Verdict(ctx context.Context, term string) (v Verdict) {
 	return v
 }
 
-// beginCheck needs the mutex.
+// beginCheck runs the probe in the background, if the sidecar can run it and it is due. It needs the mutex.
 func (p *Probes) beginCheck(ctx context.Context, e *entry) {
-	age, began := time.Since(p.began)-e.InitialDelay(), p.began
-	if e.check == nil || e.checking || age < 0 || time.Now().Before(e.checkAt) {
+	began := p.began
+	age := time.Since(began) - e.InitialDelay()
+	due := age >= 0 && !time.Now().Before(e.checkAt)
+	if e.check == nil || e.checking || !due {
 		return
 	}
-	e.checking, e.checkAt = true, time.Now().Add(hurryInterval)
+	e.checking = true
+	e.checkAt = time.Now().Add(hurryInterval)
 	if age > HurryFor {
 		e.checkAt = time.Now().Add(DefaultInterval)
 	}
@@ -198,7 +218,7 @@ func (p *Probes) beginCheck(ctx context.Context, e *entry) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.followTerm()
-		if p.began.Equal(began) {
+		if p.began.Equal(began) { // otherwise the result belongs to a term that has ended
 			e.checking = false
 			p.record(e, err == nil)
 		}
