@@ -125,7 +125,7 @@ func mutants() []mutant {
 				`case active && now < p.heard+permits.Patience(p.ttl):`, `case active:`)},
 		{"no timer kills a frozen forwarder", overlap, in(forwarded, mixed),
 			edit(routingFile,
-				`d.OpenTerm, d.KillAt = m.permit.Term, s.KillForwarder`, `d.OpenTerm = m.permit.Term`)},
+				`d.KillAt = s.KillForwarder`, `d.KillAt = timing.Never`)},
 		{"the forwarder confirms its stop beside an open connection", overlap, in(forwarded, mixed),
 			edit(routingFile,
 				`return open || d.Route.Target.Opens()`, `return d.Route.Target.Opens()`)},

@@ -49,7 +49,9 @@ func (r *Relay) enter(c *connection, next phase) {
 	if c.element != nil {
 		c.port.in[c.phase].Remove(c.element)
 	}
-	c.phase, c.since, c.element = next, r.now, c.port.in[next].PushBack(c)
+	c.phase = next
+	c.since = r.now
+	c.element = c.port.in[next].PushBack(c)
 }
 
 func (r *Relay) watch(c *connection, s *stream) error {
@@ -80,7 +82,9 @@ func (r *Relay) advance(c *connection) {
 // begin opens a connection whose server is ready.
 func (r *Relay) begin(c *connection) {
 	p := c.port
-	p.failure, p.retryAt, p.stalls = nil, 0, 0
+	p.failure = nil
+	p.retryAt = 0
+	p.stalls = 0
 	p.stats.Waited += r.now - c.arrived
 	r.stateMachine.Serves(p.Name)
 	if c.route.Target == routing.App {
@@ -108,7 +112,8 @@ func (c *connection) gauge() *int {
 
 func (r *Relay) copy(c *connection) {
 	client, server := c.client, c.server
-	up, down := client.copyTo(server, r.buffers), server.copyTo(client, r.buffers)
+	up := client.copyTo(server, r.buffers)
+	down := server.copyTo(client, r.buffers)
 	c.port.stats.FromClients += up
 	c.port.stats.ToClients += down
 	if up+down > 0 {
@@ -131,8 +136,11 @@ func (r *Relay) finish(c *connection) {
 	if c.phase == open && (fails(client, server) || fails(server, client)) {
 		r.enter(c, failing)
 	}
-	over := (client.ended || server.broken) && (server.ended || client.broken) &&
-		(client.broken || client.delivered()) && (server.broken || server.delivered())
+	// A direction is done when its sender has ended, or its receiver is gone.
+	upDone := client.ended || server.broken
+	downDone := server.ended || client.broken
+	flushed := func(s *stream) bool { return s.broken || s.delivered() }
+	over := upDone && downDone && flushed(client) && flushed(server)
 	switch {
 	case over && !client.aborted() && !server.aborted():
 		client.deliverAfterClose()
@@ -145,7 +153,7 @@ func (r *Relay) finish(c *connection) {
 
 // fails reports whether a direct connection would get a reset from s: s has aborted, or the other
 // side writes although s is gone. That side may not read before its write has ended.
-func fails(s, other *stream) bool { return s.aborted() || s.broken && other.hasBytes() }
+func fails(s, other *stream) bool { return s.aborted() || (s.broken && other.hasBytes()) }
 
 // close closes both sockets, with a reset unless finish has decided otherwise.
 func (r *Relay) close(c *connection) {
@@ -164,6 +172,7 @@ func (r *Relay) closeServer(c *connection) {
 	if c.server != nil {
 		r.poller.close(c.server.socket)
 		c.server.returnPipe(r.buffers)
-		c.server, c.greeted = nil, false
+		c.server = nil
+		c.greeted = false
 	}
 }

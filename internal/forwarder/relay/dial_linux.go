@@ -41,7 +41,11 @@ func (r *Relay) dispatch(p *port) {
 		return
 	}
 	for i := 0; i < batch && p.in[queued].Len() > 0 && r.now >= p.retryAt; i++ {
-		if dials := p.in[dialing].Len(); dials >= maxDials || dials > 0 && (p.failure != nil || target == routing.App) {
+		limit := maxDials
+		if target == routing.App || p.failure != nil {
+			limit = 1
+		}
+		if p.in[dialing].Len() >= limit {
 			return
 		}
 		c := connectionOf(p.in[queued].Front())
@@ -105,8 +109,10 @@ func (r *Relay) expireDial(c *connection) {
 	switch p := c.port; {
 	case c.route.Target == routing.App:
 		// The kernel drops a SYN while the app's queue is full, and would repeat it only after a second.
-		if r.now >= c.since+tick<<p.stalls && c.server.state() == unix.BPF_TCP_SYN_SENT {
-			p.failure, p.stalls = errBusy, min(p.stalls+1, maxStalls)
+		timeout := tick << p.stalls
+		if r.now >= c.since+timeout && c.server.state() == unix.BPF_TCP_SYN_SENT {
+			p.failure = errBusy
+			p.stalls = min(p.stalls+1, maxStalls)
 			r.requeue(c)
 		}
 	case r.now >= c.arrived+r.cfg.MaxWait, r.now >= c.since+dialTimeout && !c.greeted:
@@ -123,7 +129,7 @@ func (r *Relay) expireDial(c *connection) {
 
 func (r *Relay) continueDial(c *connection) {
 	switch s := c.server; {
-	case !s.writable && !s.broken:
+	case !s.writable && !s.broken: // the handshake goes on
 	case c.route.Target == routing.Peer:
 		r.greet(c)
 	case s.broken && len(s.read(r.buffers.bytes[:1], unix.MSG_PEEK)) == 0: // an app may answer, and then reset
@@ -160,7 +166,9 @@ func (r *Relay) greet(c *connection) {
 }
 
 func (r *Relay) dialFailed(c *connection, err error) {
-	c.port.failure, c.port.retryAt, c.hurryFailed = err, r.now+tick, c.hurries
+	c.port.failure = err
+	c.port.retryAt = r.now + tick
+	c.hurryFailed = c.hurries
 	r.requeue(c)
 }
 
@@ -178,14 +186,17 @@ func (r *Relay) requeue(c *connection) {
 
 // reroute makes a port follow a new route.
 func (r *Relay) reroute(p *port, before, route routing.Route) {
-	p.greeting, p.failure, p.retryAt = routing.NewGreeting(route.Term, p.Name), nil, 0
+	p.greeting = routing.NewGreeting(route.Term, p.Name)
+	p.failure = nil
+	p.retryAt = 0
 	r.endCheck(p)
 	for c := range p.each(dialing) {
 		r.requeue(c)
 	}
+	keepsTerm := route.Target.Local() && route.Term == before.Term
 	for c := range p.each(queued) {
 		c.hurryFailed = false
-		if c.fromPeer && (!route.Target.Local() || route.Term != before.Term) {
+		if c.fromPeer && !keepsTerm {
 			r.reject(c) // its standby tries again
 		}
 	}

@@ -22,7 +22,7 @@ const shutdownTime = 5 * time.Second
 func (c *connection) busy(now, idleLimit time.Duration) bool {
 	recent := now < c.since+idleLimit
 	if c.client.shut { // the kernel has the app's whole stream, so only an upload can go on
-		return c.clientSentLast && recent || c.client.hasBytes()
+		return (c.clientSentLast && recent) || c.client.hasBytes()
 	}
 	if c.unanswered(now-c.since) || recent || c.server.hasBytes() {
 		return true
@@ -39,16 +39,22 @@ func (r *Relay) endConnections() {
 		return
 	}
 	since := r.now - r.stoppedAt
+	shutdownOver := since >= shutdownTime
 	graceOver := since >= r.order.Grace
+	// No sidecar and no notice can name another holder any more.
+	noRoute := r.decision.Route.Target == routing.Nowhere
 	for _, p := range r.ports {
-		// No sidecar and no notice can name another holder any more.
-		if r.decision.Route.Target == routing.Nowhere || since >= shutdownTime && (graceOver || !p.waitsAtPeer()) {
+		mayWait := !shutdownOver || (!graceOver && p.waitsAtPeer())
+		if noRoute || !mayWait {
 			for c := range p.each(introducing, queued, dialing) {
 				r.close(c)
 			}
 		}
+		if !shutdownOver {
+			continue
+		}
 		for c := range p.each(open, failing) {
-			if since >= shutdownTime && (graceOver || !c.busy(r.now, c.shutdownLimit(r.stoppedAt))) {
+			if graceOver || !c.busy(r.now, c.shutdownLimit(r.stoppedAt)) {
 				r.abort(c)
 			}
 		}
@@ -102,8 +108,10 @@ func (r *Relay) stopListening() {
 
 // closeListener first accepts the connections that the kernel has already established.
 func (r *Relay) closeListener(l listener) {
-	for i := 0; i < unix.SOMAXCONN/batch && r.accept(l); {
-		i++
+	for range unix.SOMAXCONN / batch {
+		if more := r.accept(l); !more {
+			break
+		}
 	}
 	r.poller.close(l.socket)
 	r.listeners = slices.DeleteFunc(r.listeners, func(other listener) bool { return other == l })

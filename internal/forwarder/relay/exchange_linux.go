@@ -31,12 +31,15 @@ func (e *exchange) record(now, silence time.Duration, up, down uint64) {
 	paused := silence >= exchangeGap
 	switch {
 	case paused && up > 0:
-		e.pause, e.pauseEnd = silence, now
+		e.pause = silence
+		e.pauseEnd = now
 	case paused && !e.begunByClient: // the app sends more without a request
-		e.pause, e.pauseEnd = 0, 0
+		e.pause = 0
+		e.pauseEnd = 0
 	}
 	if paused || up > receiptSize { // a first request follows the handshake without a pause
-		e.begunByClient, e.replied = up > 0, 0
+		e.begunByClient = up > 0
+		e.replied = 0
 	}
 	e.clientSentLast = up > 0
 	e.replied += down
@@ -45,7 +48,8 @@ func (e *exchange) record(now, silence time.Duration, up, down uint64) {
 // unanswered reports whether the client may wait for an answer after this silence: it has sent the
 // last bytes, or the app may only have confirmed the request.
 func (e *exchange) unanswered(silence time.Duration) bool {
-	return e.clientSentLast || e.begunByClient && e.replied <= receiptSize && silence < receiptIdle
+	onlyReceipt := e.begunByClient && e.replied <= receiptSize
+	return e.clientSentLast || (onlyReceipt && silence < receiptIdle)
 }
 
 // shutdownLimit returns how long the connection may be idle in a relay that has stopped listening.

@@ -21,11 +21,12 @@ func (r *Relay) makeRoom(l listener) bool {
 		return true
 	}
 	c := r.expendable(l.port)
-	if c != nil {
-		c.port.stats.OverLimit++
-		r.close(c)
+	if c == nil {
+		return false
 	}
-	return c != nil
+	c.port.stats.OverLimit++
+	r.close(c)
+	return true
 }
 
 // expendable returns the waiting connection that must give way to a new one at this port, or nil.

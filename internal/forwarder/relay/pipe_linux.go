@@ -46,12 +46,17 @@ func (s *stream) fillPipe(b *buffers) {
 	last := len(b.pipes) - 1
 	switch n, errno := splice(int(s.socket), b.pipes[last].in, largeRead); {
 	case n > 0:
-		s.pipe, b.pipes = b.pipes[last], b.pipes[:last]
-		s.pipe.length, s.lastRead = n, n
+		s.pipe = b.pipes[last]
+		b.pipes = b.pipes[:last]
+		s.pipe.length = n
+		s.lastRead = n
 	case errno == unix.EAGAIN && !s.endOrUrgent:
 		s.readable = false
 	default:
-		s.lastRead, s.broken = 0, s.broken || errno != 0 && errno != unix.EAGAIN
+		s.lastRead = 0 // so a plain read comes next
+		if errno != 0 && errno != unix.EAGAIN {
+			s.broken = true
+		}
 	}
 }
 
@@ -61,7 +66,8 @@ func (s *stream) drainPipe(to *stream, b *buffers) (sent int) {
 	for s.pipe != nil {
 		n, errno := splice(s.pipe.out, int(to.socket), s.pipe.length)
 		if n == 0 {
-			to.writable, to.broken = false, errno != unix.EAGAIN
+			to.writable = false
+			to.broken = errno != unix.EAGAIN
 			break
 		}
 		sent += n

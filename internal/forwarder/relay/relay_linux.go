@@ -35,7 +35,7 @@ type Relay struct {
 	cfg       Config
 	log       logr.Logger
 	orders    protocol.Mailbox[protocol.Order]
-	served    chan string // see Serves
+	served    chan string // the ports at which another Pod's app accepts connections
 	poller    *poller
 	killTimer *killTimer
 	dialer    dialer
@@ -147,7 +147,9 @@ func (r *Relay) idleTime() time.Duration {
 	for _, p := range r.ports {
 		opened += p.in[open].Len()
 	}
-	if opened < r.connections || r.acceptFailed || r.stopped() || r.decision.IdleLimit > 0 {
+	// Open connections usually have no time limit, so an idle relay needs no ticks.
+	hasTimeLimits := opened < r.connections || r.stopped() || r.decision.IdleLimit > 0
+	if hasTimeLimits || r.acceptFailed {
 		until = min(until, r.tickAt)
 	}
 	return min(until, r.nextShare()) - r.now
@@ -167,8 +169,9 @@ func (r *Relay) applyOrder() bool {
 // the connections that the timer guards, and before it opens new ones.
 func (r *Relay) decide() error {
 	before := r.decision
-	r.decision, r.mayShare = r.stateMachine.Decide(r.now), r.stateMachine.AtAppPorts(r.now)
-	if before.OpenTerm != r.decision.OpenTerm {
+	r.decision = r.stateMachine.Decide(r.now)
+	r.mayShare = r.stateMachine.AtAppPorts(r.now)
+	if before.OpenTerm != r.decision.OpenTerm { // no connection to the app may outlast its term (rule 22)
 		r.cut(func(*connection) bool { return true })
 	}
 	if route := r.decision.Route; route != before.Route {
@@ -202,7 +205,8 @@ func (r *Relay) servePorts() {
 	}
 }
 
-// report answers an order, and reports the changes that the sidecar waits for.
+// report answers an order, and reports the changes that the sidecar waits for. It also records that
+// clients wait, which starts the limit for the open requests of a stopping app.
 func (r *Relay) report(ordered bool) {
 	target := r.decision.Route.Target
 	var toApp, seeking bool
@@ -212,7 +216,8 @@ func (r *Relay) report(ordered bool) {
 		if p.stats.Waiting > 0 {
 			r.lastClient = r.now
 			r.stateMachine.Waits(r.now)
-			seeking = seeking || target == routing.Nowhere || target == routing.Peer && p.failure != nil
+			peerFails := target == routing.Peer && p.failure != nil // its address may be out of date
+			seeking = seeking || target == routing.Nowhere || peerFails
 		}
 	}
 	passing := r.decision.Passing(toApp)

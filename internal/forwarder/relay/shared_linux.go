@@ -66,7 +66,9 @@ func (r *Relay) leaveAppPorts() {
 				r.closeListener(s.listener)
 				_ = s.marker.Close()
 			}
-			s.marker, s.failingSince, s.retryAt = nil, 0, 0
+			s.marker = nil
+			s.failingSince = 0
+			s.retryAt = 0
 		}
 	}
 	for _, s := range r.shared { // all listeners of a number are closed by now

@@ -187,9 +187,11 @@ func dialFrom(port uint16, to netip.AddrPort) (socket, error) {
 	var local, remote unix.Sockaddr
 	family := unix.AF_INET
 	if to.Addr().Is4() {
-		local, remote = &unix.SockaddrInet4{Port: int(port)}, &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
+		local = &unix.SockaddrInet4{Port: int(port)}
+		remote = &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
 	} else {
-		family, local = unix.AF_INET6, &unix.SockaddrInet6{Port: int(port)}
+		family = unix.AF_INET6
+		local = &unix.SockaddrInet6{Port: int(port)}
 		remote = &unix.SockaddrInet6{Addr: to.Addr().As16(), Port: int(to.Port())}
 	}
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)

@@ -33,12 +33,17 @@ type stream struct {
 	pipe               *pipe  // like kept, but in a pipe; nil if empty
 }
 
+// note keeps what epoll reports, because it reports each change only once.
 func (s *stream) note(events uint32) {
 	s.endOrUrgent = s.endOrUrgent || events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLPRI) != 0
 	s.readable = s.readable || s.endOrUrgent || events&unix.EPOLLIN != 0
 	s.writable = s.writable || events&unix.EPOLLOUT != 0
 	s.broken = s.broken || events&unix.EPOLLERR != 0
-	s.complete = s.complete || !s.broken && events&(unix.EPOLLRDHUP|unix.EPOLLHUP) == unix.EPOLLRDHUP
+	// A reset sets EPOLLRDHUP too, but together with EPOLLHUP.
+	gotFIN := events&(unix.EPOLLRDHUP|unix.EPOLLHUP) == unix.EPOLLRDHUP
+	if gotFIN && !s.broken {
+		s.complete = true
+	}
 }
 
 // aborted reports whether the stream broke before its end. A sender's kernel forgets a closed socket
@@ -47,8 +52,11 @@ func (s *stream) aborted() bool { return s.broken && !s.complete }
 
 // hasBytes reports whether bytes of this stream wait in the relay.
 func (s *stream) hasBytes() bool {
+	if len(s.kept) > 0 || s.pipe != nil {
+		return true
+	}
 	var first [1]byte
-	return len(s.kept) > 0 || s.pipe != nil || s.readable && !s.ended && len(s.read(first[:], unix.MSG_PEEK)) > 0
+	return s.readable && !s.ended && len(s.read(first[:], unix.MSG_PEEK)) > 0
 }
 
 func (s *stream) read(p []byte, flags uintptr) []byte {
@@ -57,7 +65,8 @@ func (s *stream) read(p []byte, flags uintptr) []byte {
 	case errno == unix.EAGAIN:
 		s.readable = false
 	case n == 0:
-		s.ended, s.broken = true, s.broken || errno != 0
+		s.ended = true
+		s.broken = s.broken || errno != 0
 		s.complete = s.complete || !s.broken
 	default:
 		s.readable = n == len(p) || s.endOrUrgent
@@ -70,7 +79,8 @@ func (s *stream) write(p []byte) int {
 		return 0
 	}
 	n, errno := s.send(p)
-	s.writable, s.broken = n == len(p), errno != 0 && errno != unix.EAGAIN
+	s.writable = n == len(p)
+	s.broken = errno != 0 && errno != unix.EAGAIN
 	return n
 }
 
@@ -89,7 +99,8 @@ func (s *stream) readLine(buffer []byte) (line string, done bool) {
 	if !s.ended && missing() > 0 {
 		return "", false
 	}
-	line, s.kept = string(s.kept), nil
+	line = string(s.kept)
+	s.kept = nil
 	return line, true
 }
 
@@ -108,7 +119,10 @@ func (s *stream) copyTo(to *stream, b *buffers) (sent uint64) {
 	}
 	if s.ended && !s.aborted() && !to.shut {
 		to.shut = true
-		to.broken = to.broken || unix.Shutdown(int(to.socket), unix.SHUT_WR) != nil
+		if !to.broken {
+			err := unix.Shutdown(int(to.socket), unix.SHUT_WR)
+			to.broken = err != nil
+		}
 	}
 	return sent
 }
@@ -136,13 +150,16 @@ func (s *stream) copyOnce(to *stream, b *buffers) int {
 func (s *stream) copyLarge(to *stream, buffer []byte) int {
 	data := s.read(buffer, unix.MSG_PEEK)
 	n := to.write(data)
-	s.lastRead, s.readable = len(data), s.readable || n < len(data)
+	s.lastRead = len(data)
+	s.readable = s.readable || n < len(data)
 	if n == 0 {
 		return 0
 	}
 	discarded, _ := s.receive(data[:n], unix.MSG_TRUNC)
-	if discarded != n {
-		s.ended, s.broken, s.complete = true, true, false // the next read would repeat bytes
+	if discarded != n { // abort the stream, because the next read would repeat bytes
+		s.ended = true
+		s.broken = true
+		s.complete = false
 	}
 	return n
 }

@@ -41,8 +41,11 @@ func (m *StateMachine) Note(now time.Duration, notice string) bool {
 	if secret == "" || !MayDial(m.podIP, ip) || !hmac.Equal([]byte(notice), []byte(Notice(secret, ip, term))) {
 		return false
 	}
-	if m.fromNotice || !MayDial(m.podIP, m.holder.IP) || now >= m.orderedAt+sidecarSilence {
-		m.holder, m.fromNotice = protocol.Holder{IP: ip, Term: term}, true
+	sidecarKnowsHolder := !m.fromNotice && MayDial(m.podIP, m.holder.IP)
+	sidecarSilent := now >= m.orderedAt+sidecarSilence
+	if !sidecarKnowsHolder || sidecarSilent {
+		m.holder = protocol.Holder{IP: ip, Term: term}
+		m.fromNotice = true
 	}
 	return m.holder.Term == term
 }

@@ -86,18 +86,25 @@ func New(podIP netip.Addr, maxWait time.Duration) *StateMachine {
 
 // Apply records an order.
 func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
-	m.orderedAt, m.ports = now, order.AppPorts
-	if !m.fromNotice || order.Permit.Term != "" || MayDial(m.podIP, order.Holder.IP) {
-		m.holder, m.fromNotice = order.Holder, false
+	m.orderedAt = now
+	m.ports = order.AppPorts
+	// A sidecar that is cut off from the nodes must not erase the address of a notice (rule 24).
+	sidecarKnowsHolder := order.Permit.Term != "" || MayDial(m.podIP, order.Holder.IP)
+	if sidecarKnowsHolder || !m.fromNotice {
+		m.holder = order.Holder
+		m.fromNotice = false
 	}
 	p := order.Permit
 	m.withdrawn = p.Term == ""
-	if m.withdrawn {
-		m.activeUntil, m.permit.FinishBy = min(m.activeUntil, now), min(m.permit.FinishBy, now+m.permit.Budget/2)
+	if m.withdrawn { // the last permit stays, because its times say when to reset the open connections
+		m.activeUntil = min(m.activeUntil, now)
+		m.permit.FinishBy = min(m.permit.FinishBy, now+m.permit.Budget/2)
 		return
 	}
 	if p.Term != m.permit.Term {
-		m.began, m.overdueAt, m.hurried = now, timing.Never, false
+		m.began = now
+		m.overdueAt = timing.Never
+		m.hurried = false
 		clear(m.served)
 	}
 	if p.Stage == protocol.Finishing {
@@ -106,7 +113,7 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 		m.activeUntil = p.Deadline - p.Budget
 	}
 	m.permit = p
-	if !m.ends() {
+	if !m.ends() { // also after a drain that was resumed
 		m.overdueAt = timing.Never
 	}
 }
@@ -137,32 +144,40 @@ func (m *StateMachine) awaitsInitialDelay() bool {
 // Decide returns the decision at this time.
 func (m *StateMachine) Decide(now time.Duration) Decision {
 	d := Decision{KillAt: timing.Never, Until: timing.Never}
-	before := func(t time.Duration) bool {
+	// waitsFor reports whether t is in the future. If so, it makes the decision end at t.
+	waitsFor := func(t time.Duration) bool {
 		if now < t {
 			d.Until = min(d.Until, t)
 		}
 		return now < t
 	}
+
+	// The open connections. Idle ones get no time to finish, so their schedule has no FinishBy.
 	p := term.Permit{Ends: m.activeUntil, Deadline: m.permit.Deadline, Budget: m.permit.Budget}
-	usual := p.Schedule().Reset
+	resetIdleAt := p.Schedule().Reset
 	p.FinishBy = min(m.permit.FinishBy, m.overdueAt)
 	s := p.Schedule()
-	if m.permit.Stage == protocol.Exiting {
+	if m.permit.Stage == protocol.Exiting { // the candidate is still active, so FinishBy has no effect (rule 25)
 		s.Reset = min(s.Reset, m.overdueAt)
 	}
-	if before(s.Reset) {
-		d.OpenTerm, d.KillAt = m.permit.Term, s.KillForwarder
-		if !before(usual) && !m.permit.AppCloses {
+	if waitsFor(s.Reset) {
+		d.OpenTerm = m.permit.Term
+		d.KillAt = s.KillForwarder
+		if !waitsFor(resetIdleAt) && !m.permit.AppCloses {
 			d.IdleLimit = m.permit.Budget / 2
 		}
 	}
+
+	// The new connections.
+	permitted := !m.withdrawn && waitsFor(m.permit.Deadline-m.permit.Budget)
 	switch stage := m.permit.Stage; {
-	case m.withdrawn || !before(m.permit.Deadline-m.permit.Budget):
+	case !permitted:
 		if MayDial(m.podIP, m.holder.IP) {
 			d.Route = Route{Peer, m.holder.IP, m.holder.Term}
 		}
 	// An app may become ready only through a request, so the wait for its probe has a limit.
-	case stage == protocol.Starting && before(m.began+m.Patience()), m.awaitsInitialDelay() && before(m.permit.WarmAt):
+	case stage == protocol.Starting && waitsFor(m.began+m.Patience()),
+		m.awaitsInitialDelay() && waitsFor(m.permit.WarmAt):
 		d.Route = Route{StartingApp, m.podIP, m.permit.Term}
 	case stage == protocol.Starting, stage == protocol.Serving:
 		d.Route = Route{App, m.podIP, m.permit.Term}
