@@ -14,7 +14,7 @@ const (
 	Work      Actor = iota // a function of this process
 	Command                // a process of a command under podlease exec
 	Forwarder              // a forwarder that may pass bytes to the app
-	actors
+	actors                 // their number
 )
 
 // wait is how long one part of the workload delays the release.
@@ -28,13 +28,14 @@ type wait struct {
 // waits lists all that the candidate waits for before it releases the lease (rule 13).
 func (m *StateMachine) waits() [4]wait {
 	return [...]wait{
-		{m.untilItEnds(Work), true},
-		{m.untilItEnds(Forwarder), true}, // it stops when its permit ends, at the latest (rule 22)
+		{goneBy: m.untilItEnds(Work), bounded: true},
+		{goneBy: m.untilItEnds(Forwarder), bounded: true}, // it stops when its permit ends, at the latest (rule 22)
 		{goneBy: m.commandGoneBy()},
 		{goneBy: m.appGoneBy()},
 	}
 }
 
+// untilItEnds returns when an actor counts as stopped: never while it acts, and otherwise long ago.
 func (m *StateMachine) untilItEnds(a Actor) time.Duration {
 	if m.acts[a] {
 		return timing.Never
@@ -94,12 +95,17 @@ func (m *StateMachine) decideStopping() bool {
 		}
 		goneBy = max(goneBy, w.goneBy)
 	}
-	if m.now >= goneBy && m.Unstopped() && !m.stepsDownOnDelete() {
+	// A release would let the next Pod begin beside an app that only a restart stops.
+	needsRestart := m.Unstopped() && !m.stepsDownOnDelete()
+	if m.now >= goneBy && needsRestart {
 		return m.become(Closed, causeRestart)
 	}
 	if m.now >= goneBy {
 		return m.become(Releasing, causeStopped)
 	}
 	timedOut := m.orders.shutdown && m.now >= max(m.orders.shutdownBy, m.budgetEnd())
-	return goneBy == timing.Never && timedOut && m.become(Closed, causeRunning)
+	if goneBy == timing.Never && timedOut {
+		return m.become(Closed, causeRunning)
+	}
+	return false
 }

@@ -39,7 +39,8 @@ func (m *StateMachine) noteCause(to Phase, why cause) {
 	case Draining, Stopping:
 		m.term.cause = cmp.Or(m.term.cause, m.causeOfEnd(why))
 	case Active, AwaitingToken: // a drain was resumed, so the term goes on
-		m.term.cause, m.term.explained = "", ""
+		m.term.cause = ""
+		m.term.explained = ""
 	default:
 	}
 }

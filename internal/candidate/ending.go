@@ -96,7 +96,10 @@ func (m *StateMachine) setGrace(grace time.Duration) {
 // finishes reports whether an actor is finishing its work within the grace period. The release
 // waits for it meanwhile.
 func (m *StateMachine) finishes(a Actor) bool {
-	return m.acts[a] && m.Holding() && m.now < m.term.finishBy && (a != Command || !m.term.reportedStopped)
+	if a == Command && m.term.reportedStopped {
+		return false
+	}
+	return m.acts[a] && m.Holding() && m.now < m.term.finishBy
 }
 
 // stepsDownOnDelete reports whether the Pod is being deleted with on-delete: step-down. The hook of
@@ -124,18 +127,20 @@ const (
 )
 
 // appKilledBy returns when the kubelet has ended the app at the latest, if it signals a native
-// sidecar now (rule 13).
+// sidecar now (rule 13). It returns 0 if the release need not wait for that.
 func (m *StateMachine) appKilledBy() time.Duration {
-	e, d := m.Ending(), &m.deletion
+	e := m.Ending()
+	d := &m.deletion
 	sinceHook := m.now - d.lastHookAt + hookDelay
 	forced := sinceHook >= forcedGrace && sinceHook < 2*forcedGrace
 	graceOver := m.now-d.at+hookDelay >= max(e.Grace-time.Second, forcedGrace) // a slow hook takes a second off
 	// In both cases, the kubelet has not waited for the app's end.
 	mayStillRun := forced || graceOver
+	forwarderHandsOver := m.settings.Forwards && m.orders.retired && m.phase == Stopping
 	switch {
 	// With a forwarder, clients are waiting, and this Pod does not have to end before the next one
 	// serves. Also, the forwarder's hook makes each deletion look like a forced one.
-	case m.settings.Forwards && m.orders.retired && m.phase == Stopping && !m.awaitsContainers():
+	case forwarderHandsOver && !m.awaitsContainers():
 		return 0
 	case !e.Deleted() && e.Grace > 0: // the hook has failed, or had no time
 		return m.now + minKubeletGrace

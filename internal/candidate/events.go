@@ -114,7 +114,8 @@ func (m *StateMachine) record(e Event) {
 	case Start:
 		m.mayActUntil = m.now + m.settings.TTL // an earlier process may have crashed in its term
 		m.kept = e.Orders
-		m.orders.paused, m.orders.rest = m.orders.paused || e.Orders.Paused, max(m.orders.rest, e.Orders.Rest)
+		m.orders.paused = m.orders.paused || e.Orders.Paused
+		m.orders.rest = max(m.orders.rest, e.Orders.Rest)
 		m.start(Publish, answerLimit)
 	case Acquired:
 		m.onAcquired(e)
@@ -124,7 +125,8 @@ func (m *StateMachine) record(e Event) {
 		case e.Ran:
 			m.ran = e.Reason
 		case e.Reason != "": // the lock stopped contending because of an error
-			m.lossReason, m.retryAt = e.Reason, m.now+m.settings.Retry
+			m.lossReason = e.Reason
+			m.retryAt = m.now + m.settings.Retry
 		}
 	case LeaseLost:
 		m.onLost(e.Reason, e.Cause)
@@ -138,9 +140,12 @@ func (m *StateMachine) record(e Event) {
 		m.confirmDeletion(e.Grace)
 	case ActorSeen:
 		m.acts[e.Actor] = e.Acts
-		m.term.reportedStopped = m.term.reportedStopped || e.Actor == Work && !e.Acts // the function is the app
+		if e.Actor == Work && !e.Acts {
+			m.term.reportedStopped = true // the function is the app, and it has returned
+		}
 	case Observed:
-		m.workloadObstacle, m.term.seenStopped = e.Workload, e.Stopped
+		m.workloadObstacle = e.Workload
+		m.term.seenStopped = e.Stopped
 		if e.OtherHolder && m.phase == Standby {
 			m.lossReason = "" // now the other holder is the reason why this candidate is not active
 		}
@@ -153,10 +158,13 @@ func (m *StateMachine) record(e Event) {
 // and otherwise Released.
 func (m *StateMachine) onLost(reason string, why end.Cause) {
 	kind := Released
-	if m.inTerm() || m.Ending().Planned || m.acts[Work] || m.Unstopped() {
-		kind, m.term.cause = Lost, why // also after a planned end, because the loss cuts the grace period short
+	stillWorks := m.Ending().Planned || m.acts[Work] || m.Unstopped()
+	if m.inTerm() || stillWorks {
+		kind = Lost
+		m.term.cause = why // also after a planned end, because the loss cuts the grace period short
 	}
-	m.lossReason, m.term.lost = reason, true
+	m.lossReason = reason
+	m.term.lost = true
 	m.emit(Effect{Kind: kind, Token: m.term.fencingToken, Reason: reason, Cause: m.term.cause})
 	if m.inTerm() {
 		m.become(Stopping, causeLost)
@@ -164,8 +172,11 @@ func (m *StateMachine) onLost(reason string, why end.Cause) {
 }
 
 func (m *StateMachine) onAcquired(e Event) {
+	// The votes may have been on their way when an order came, such as a pause.
 	late := m.contention != contending || m.obstacle() != Status{}
-	m.contention, m.term, m.lossReason = notContending, term{}, ""
+	m.contention = notContending
+	m.term = term{}
+	m.lossReason = ""
 	if late {
 		m.become(Releasing, causeAcquiredLate)
 		return
@@ -194,7 +205,8 @@ func (m *StateMachine) onDone(e Event) {
 }
 
 func (m *StateMachine) grant(token uint64) {
-	m.term.fencingToken, m.term.tokenKnown = token, true
+	m.term.fencingToken = token
+	m.term.tokenKnown = true
 	m.emit(Effect{Kind: Elected, Token: token})
 }
 
@@ -212,10 +224,15 @@ func (m *StateMachine) recordOrder(e Event) {
 	case PauseWithReason:
 		m.orders.pauseReason = e.Reason
 	case Resume:
-		m.orders.draining, m.orders.paused, m.orders.rest, m.orders.restUntil = false, false, 0, 0
-		m.orders.retired, m.deletion = false, deletion{}
+		m.orders.draining = false
+		m.orders.paused = false
+		m.orders.rest = 0
+		m.orders.restUntil = 0
+		m.orders.retired = false
+		m.deletion = deletion{}
 	case Shutdown:
-		m.orders.shutdown, m.term.seenStopped = true, false // only a later check counts
+		m.orders.shutdown = true
+		m.term.seenStopped = false // only a later check counts
 		m.orders.shutdownBy = m.now + max(m.settings.DrainTimeout, m.settings.StopBudget)
 		m.orders.appKilledBy = m.appKilledBy()
 	case StepDown:
@@ -224,7 +241,9 @@ func (m *StateMachine) recordOrder(e Event) {
 		m.stepDown(causeWorkload, e.Rest)
 	case StoppedActing:
 		m.term.reportedStopped = true
-		m.orders.draining = m.orders.draining || m.phase == Active && m.orders.retired
+		if m.phase == Active && m.orders.retired { // it was to stay active only until its workload stops
+			m.orders.draining = true
+		}
 	case CommandEnded:
 		if m.phase == Active && !e.Failed { // a forwarder may still have the command's last replies
 			m.planEnd()
@@ -258,8 +277,11 @@ func (m *StateMachine) Refusal(e Event) string {
 	o := &m.orders
 	holds := m.inTerm() || m.phase == Stopping
 	stepsDown := e.Kind == StepDown || e.Kind == StepDownOnFailure
+	restarting := m.settings.Restarts && m.phase == Closed && !o.shutdown
+	resting := o.rest != 0 || m.now < o.restUntil
+	resumable := o.paused || m.Ending().Deleted() || resting
 	switch {
-	case m.settings.Restarts && m.phase == Closed && !o.shutdown && (e.Kind == Pause || e.Kind == Resume):
+	case restarting && (e.Kind == Pause || e.Kind == Resume):
 		return "cannot store the order: this candidate restarts: try again"
 	case e.Kind == Resume && m.deletion.byHook:
 		return "cannot resume: the Pod is being deleted: if it is not, run podlease-sidecar resume in the sidecar's container"
@@ -267,7 +289,7 @@ func (m *StateMachine) Refusal(e Event) string {
 		return "cannot step down for " + e.Rest.String() + ": use a duration of at least 0s"
 	case stepsDown && !holds:
 		return "cannot step down: this candidate does not hold the lease"
-	case e.Kind == Resume && !o.paused && !m.Ending().Deleted() && o.rest == 0 && m.now >= o.restUntil:
+	case e.Kind == Resume && !resumable:
 		return "cannot resume: this candidate is " + cmp.Or(o.pauseReason, "not paused, draining or stepped down")
 	case e.Kind == StoppedActing && m.phase == Active && !o.retired:
 		return "cannot report a stopped workload while this candidate is active: drain or step down first"

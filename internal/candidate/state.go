@@ -59,7 +59,9 @@ func (m *StateMachine) Status(lock Status) Status {
 
 // waitsForCommand reports whether a command delays the release beyond the stop budget.
 func (m *StateMachine) waitsForCommand() bool {
-	return m.phase == Stopping && m.acts[Command] && !m.term.lost && m.now >= m.term.endedAt+m.settings.StopBudget
+	keepsLease := m.phase == Stopping && !m.term.lost
+	budgetOver := m.now >= m.term.endedAt+m.settings.StopBudget
+	return keepsLease && budgetOver && m.acts[Command]
 }
 
 // obstacle returns why the candidate must not contend, or must not be active if it holds the lease.

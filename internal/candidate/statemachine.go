@@ -191,7 +191,12 @@ func New(settings Settings) *StateMachine {
 func (m *StateMachine) Phase() Phase { return m.phase }
 
 // Holding reports whether the candidate holds the lease.
-func (m *StateMachine) Holding() bool { return m.inTerm() || m.phase == Stopping && !m.term.lost }
+func (m *StateMachine) Holding() bool {
+	if m.phase == Stopping {
+		return !m.term.lost
+	}
+	return m.inTerm()
+}
 
 // inTerm reports whether the candidate holds the lease and has not begun to end its term.
 func (m *StateMachine) inTerm() bool { return slices.Contains(termPhases, m.phase) }
@@ -205,7 +210,8 @@ func (m *StateMachine) Draining() bool { return m.orders.draining }
 // Acts returns what the last ActorSeen has said about an actor.
 func (m *StateMachine) Acts(a Actor) bool { return m.acts[a] }
 
-// Retired reports whether the workload is about to be stopped, and may act until then.
+// Retired reports whether the candidate begins no new term. A retired holder is still active: its
+// workload is about to be stopped, and may act until then.
 func (m *StateMachine) Retired() bool { return m.orders.retired }
 
 // FencingToken returns the fencing token of the current term, or of the last one after its end. It
@@ -217,10 +223,11 @@ func (m *StateMachine) FencingToken() uint64 { return m.term.fencingToken }
 //
 // Step first records the event. Then it changes the phase until no other transition is due.
 func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
-	if m.finishes(Command) {
+	if m.finishes(Command) { // its stop budget begins only when it may finish no longer (rule 13)
 		m.term.budgetFrom = now
 	}
-	m.now, m.effects = now, m.effects[:0]
+	m.now = now
+	m.effects = m.effects[:0]
 	m.record(e)
 	m.forgetFailures()
 	for m.decide() {
@@ -249,7 +256,9 @@ func (m *StateMachine) Wake() time.Duration {
 func (m *StateMachine) decide() bool {
 	switch m.phase {
 	case Starting:
-		return (m.now >= m.job.until || m.orders.shutdown) && m.become(Standby, causePublished)
+		if m.jobOver() || m.orders.shutdown {
+			return m.become(Standby, causePublished)
+		}
 	case Standby:
 		return m.decideStandby()
 	case AwaitingToken, Active, Draining:
@@ -258,18 +267,28 @@ func (m *StateMachine) decide() bool {
 		if m.term.lost && m.Unstopped() { // the restart needs the whole stop budget
 			return m.become(Closed, causeRestart)
 		}
-		return m.now >= m.job.until && m.decideStopping()
+		if !m.jobOver() {
+			return false // a release before the label is gone could leave two Pods with that label
+		}
+		return m.decideStopping()
 	case Releasing:
-		return m.now >= m.job.until && m.become(Standby, causeReleased)
+		if m.jobOver() {
+			return m.become(Standby, causeReleased)
+		}
 	case Closed:
 	}
 	return false
 }
 
+// jobOver reports whether the state machine no longer waits for the last job.
+func (m *StateMachine) jobOver() bool { return m.now >= m.job.until }
+
 // decideStandby starts to contend if there is no obstacle, and stops if there is one.
 func (m *StateMachine) decideStandby() bool {
-	// The rest after a release begins now.
-	m.orders.rest, m.orders.restUntil = 0, max(m.orders.restUntil, m.now+min(m.orders.rest, timing.Never-m.now))
+	// The rest after a step-down begins only now, so that a slow stop cannot use it up.
+	rest := min(m.orders.rest, timing.Never-m.now) // the sum below must not overflow
+	m.orders.restUntil = max(m.orders.restUntil, m.now+rest)
+	m.orders.rest = 0
 	mayContend := m.obstacle() == Status{} && m.now >= m.retryAt
 	switch {
 	case mayContend && m.contention == notContending:
@@ -286,33 +305,38 @@ func (m *StateMachine) decideStandby() bool {
 
 // decideHolding ends the term if there is an obstacle, and follows drain and resume.
 func (m *StateMachine) decideHolding() bool {
-	to, why := Active, causeResume
-	switch {
-	case m.orders.paused, m.orders.pauseReason != "":
-		to, why = Stopping, causePause
-	case m.workloadEndsTerm():
-		to, why = Stopping, causeWorkload
-	case m.orders.shutdown:
-		to, why = Stopping, causeShutdown
-	case m.orders.draining:
-		to, why = Draining, causeDrain
-	case !m.term.tokenKnown:
-		to = AwaitingToken
-	case m.phase == AwaitingToken:
-		why = causeToken
-	}
-	if to != m.phase {
+	if to, why := m.wantedPhase(); to != m.phase {
 		return m.become(to, why)
 	}
 	switch {
-	case m.phase != AwaitingToken || m.now < m.job.until:
+	case m.phase != AwaitingToken || !m.jobOver():
 		return false
-	case m.now < m.term.tokenBy:
+	case m.now < m.term.tokenBy: // the last request has failed, and there is time for another
 		m.start(FetchToken, m.term.tokenBy-m.now)
 		return false
 	}
-	m.lossReason, m.retryAt = string(causeNoToken), m.now+tokenRest
+	m.lossReason = string(causeNoToken)
+	m.retryAt = m.now + tokenRest
 	return m.become(Stopping, causeNoToken)
+}
+
+// wantedPhase returns the phase that a holder must have now, and the cause if that is a change.
+func (m *StateMachine) wantedPhase() (Phase, cause) {
+	switch {
+	case m.orders.paused, m.orders.pauseReason != "":
+		return Stopping, causePause
+	case m.workloadEndsTerm():
+		return Stopping, causeWorkload
+	case m.orders.shutdown:
+		return Stopping, causeShutdown
+	case m.orders.draining:
+		return Draining, causeDrain
+	case !m.term.tokenKnown:
+		return AwaitingToken, causeResume
+	case m.phase == AwaitingToken:
+		return Active, causeToken
+	}
+	return Active, causeResume
 }
 
 // workloadEndsTerm reports whether the state of the workload ends the term. An app that shuts down
@@ -324,13 +348,17 @@ func (m *StateMachine) workloadEndsTerm() bool {
 }
 
 // become changes the phase. If transitions does not allow the change, there is a bug in this
-// package. Then the state machine reports a fault and ends the term, which is always safe.
+// package. Then the state machine reports a fault and ends the term, which is always safe. become
+// always returns true, which is what decide reports after a change.
 func (m *StateMachine) become(to Phase, why cause) bool {
-	kind, text := PhaseChanged, transitionText(m.phase, to, why)
-	if !slices.ContainsFunc(transitions, func(t transition) bool {
+	kind := PhaseChanged
+	text := transitionText(m.phase, to, why)
+	allowed := slices.ContainsFunc(transitions, func(t transition) bool {
 		return t.to == to && t.when == why && slices.Contains(t.from, m.phase)
-	}) {
-		kind, to = Fault, Stopping
+	})
+	if !allowed {
+		kind = Fault
+		to = Stopping
 	}
 	m.emit(Effect{Kind: kind, Reason: text})
 	if m.phase == Stopping {
@@ -357,20 +385,25 @@ func (m *StateMachine) enter(why cause) {
 		m.term.tokenBy = m.now + m.settings.TokenTimeout
 		m.start(FetchToken, m.term.tokenBy-m.now)
 	case Active:
-		m.activeAt, m.term.reportedStopped = m.now, false // the workload acts now, so an earlier report does not count
+		m.activeAt = m.now
+		m.term.reportedStopped = false // the workload acts now, so an earlier report does not count
 		m.term.finishBy = 0
 		m.mayActUntil = timing.Never
 	case Stopping:
 		if why == causeWorkload && m.workloadObstacle.State == StateNoCommand {
 			m.orders.rest = m.countRun(true) // podlease exec was killed or is frozen, so it cannot report a failure
 		}
-		m.term.endedAt, m.term.budgetFrom = m.now, m.now
-		m.term.reportedStopped = m.term.reportedStopped || !m.term.tokenKnown // no workload acted in this term
+		m.term.endedAt = m.now
+		m.term.budgetFrom = m.now
+		if !m.term.tokenKnown {
+			m.term.reportedStopped = true // no workload acted in this term
+		}
 		m.start(Publish, answerLimit)
 	case Releasing:
 		m.mayActUntil = m.now
 		m.start(Release, answerLimit)
-		if why == causeStopped && m.term.tokenKnown && !m.term.lost {
+		wasElected := why == causeStopped && m.term.tokenKnown
+		if wasElected && !m.term.lost { // onLost has already reported the end of a lost term
 			m.emit(Effect{Kind: Released, Token: m.term.fencingToken, Cause: m.term.cause})
 		}
 	case Closed:

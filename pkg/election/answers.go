@@ -15,9 +15,9 @@ func (c *Candidate) Leadership() Leadership {
 	return c.apply(candidate.Event{Kind: candidate.Tick})
 }
 
-// leadership describes the current state. It needs the mutex. The candidate holds the lease for
-// the duration remaining, counted from the time at.
-func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership {
+// updateLeadership describes the current state, and counts a change of the role. It needs the mutex.
+// The candidate holds the lease for the duration remaining, counted from the time at.
+func (c *Candidate) updateLeadership(at time.Time, remaining time.Duration) Leadership {
 	view := c.contender.View()
 	state := c.stateMachine.Status(candidate.Status{State: State(view.Obstacle), Reason: view.Reason})
 	l := Leadership{
@@ -25,18 +25,24 @@ func (c *Candidate) leadership(at time.Time, remaining time.Duration) Leadership
 		Role: Standby, Holder: view.Holder, AsOf: at, Ending: c.stateMachine.Ending(),
 		Quorum: Quorum{Size: c.locker.Size(), Needed: redlock.Quorum(c.locker.Size()), Held: view.Votes},
 		State:  state.State, Reason: state.Reason,
-		Draining: c.stateMachine.Draining(), Retired: c.stateMachine.Retired(), Halted: c.stateMachine.Halted(),
+		Draining: c.stateMachine.Draining(), Halted: c.stateMachine.Halted(),
+		Retired: c.stateMachine.Retired(), // a retired holder is still active
 	}
 	if remaining > 0 {
-		l.Term, l.Holder = c.lease.Term(), c.opt.Identity
+		l.Term = c.lease.Term()
+		l.Holder = c.opt.Identity
 	}
 	if c.stateMachine.Phase() == candidate.Active {
-		l.Role, l.FencingToken, l.ValidFor = Active, c.stateMachine.FencingToken(), remaining
+		l.Role = Active
+		l.FencingToken = c.stateMachine.FencingToken()
+		l.ValidFor = remaining
 	}
 	if l.Ending.Planned {
-		l.Finishing, l.FinishFor, l.HeldFor = true, l.Ending.FinishFor, remaining
+		l.Finishing = true
+		l.FinishFor = l.Ending.FinishFor
+		l.HeldFor = remaining
 	}
-	if c.stateMachine.Unstopped() {
+	if c.stateMachine.Unstopped() { // the app may act until this process exits and restarts it
 		l.RestartIn = remaining
 	}
 	if l.Role != c.reported.Role {
@@ -98,7 +104,8 @@ func (c *Candidate) Stats() Stats {
 	defer c.mu.Unlock()
 	c.apply(candidate.Event{Kind: candidate.Tick}) // counts a term that ended by time alone
 	s := Stats{ToActive: c.changes[Active], ToStandby: c.changes[Standby], Stalls: c.watch.stalls}
-	s.Attempts, s.Pauses = map[string]uint64{}, s.Stalls
+	s.Attempts = map[string]uint64{}
+	s.Pauses = s.Stalls
 	for result, n := range c.contender.Attempts() {
 		s.Attempts[string(result)] = n
 	}

@@ -235,7 +235,8 @@ func (c *Candidate) Run(ctx context.Context) error {
 }
 
 func (c *Candidate) run(ctx context.Context) error {
-	ended, lockerClosed := ctx.Done(), c.locker.Closed()
+	ended := ctx.Done()
+	lockerClosed := c.locker.Closed()
 	detached, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer c.tasks.Wait()
 	defer cancel()
@@ -263,7 +264,8 @@ func (c *Candidate) run(ctx context.Context) error {
 		case <-lockerClosed:
 			lockerClosed = nil
 			if ctx.Err() == nil {
-				c.abandoned, failure = !c.leads, fmt.Errorf("lock %q: %w", c.cfg.Lock, redlock.ErrClosed)
+				c.abandoned = !c.leads // only Lead keeps the nodes open for its release
+				failure = fmt.Errorf("lock %q: %w", c.cfg.Lock, redlock.ErrClosed)
 				c.step(candidate.Event{Kind: candidate.Shutdown})
 			}
 		case <-c.wake:
@@ -278,7 +280,9 @@ func (c *Candidate) begin() error {
 	if c.begun {
 		return errors.New("election: this candidate has already run: make another one with New")
 	}
-	c.begun, c.watch.lastLoop, c.watch.stallEnded = true, c.locker.Now(), c.locker.Now()
+	c.begun = true
+	c.watch.lastLoop = c.locker.Now()
+	c.watch.stallEnded = c.locker.Now()
 	return nil
 }
 
@@ -296,7 +300,8 @@ func (c *Candidate) untilNext() (wait time.Duration, closed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wait = min(c.tickInterval(), max(c.stateMachine.Wake()-c.locker.Now(), 0))
-	if c.stateMachine.Phase() == candidate.Stopping && c.cfg.Workload != nil && !c.stateMachine.Ending().Planned {
+	awaitsWorkload := c.stateMachine.Phase() == candidate.Stopping && c.cfg.Workload != nil
+	if awaitsWorkload && !c.stateMachine.Ending().Planned {
 		wait = min(wait, stopInterval)
 	}
 	return wait, c.stateMachine.Phase() == candidate.Closed && len(c.effects) == 0
@@ -313,7 +318,9 @@ func (c *Candidate) step(e candidate.Event) {
 // step. It needs the mutex.
 func (c *Candidate) apply(e candidate.Event) Leadership {
 	// AsOf + ValidFor must never be after the end of the lease, so at is read first.
-	at, now, remaining := time.Now(), c.locker.Now(), time.Duration(0)
+	at := time.Now()
+	now := c.locker.Now()
+	remaining := time.Duration(0)
 	if c.lease != nil {
 		remaining = c.lease.Remaining()
 	}
@@ -326,7 +333,7 @@ func (c *Candidate) apply(e candidate.Event) Leadership {
 		lost := candidate.Event{Kind: candidate.LeaseLost, Reason: fmt.Sprint(c.lease.Err()), Cause: c.causeOfLoss(now)}
 		c.effects = append(c.effects, c.stateMachine.Step(now, lost)...)
 	}
-	l := c.leadership(at, remaining)
+	l := c.updateLeadership(at, remaining)
 	c.interruptWork(l)
 	c.reportChange(l)
 	if len(c.effects) > 0 {

@@ -43,7 +43,9 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 		c.release(ctx, e)
 	case candidate.Contend:
 		lockCtx, leaveLock := context.WithCancel(ctx)
-		c.lockCtx, c.leaveLock = lockCtx, leaveLock
+		c.lockCtx = lockCtx
+		c.leaveLock = leaveLock
+		// The loop resets this timer. If the loop hangs, the timer ends the attempts and the renewals.
 		c.watchdog = time.AfterFunc(c.opt.TTL, leaveLock) // an earlier watchdog still ends its own lockCtx
 		c.tasks.Go(func() {
 			if lease := c.contend(lockCtx); lease != nil {
@@ -53,7 +55,8 @@ func (c *Candidate) do(ctx context.Context, e candidate.Effect) {
 	case candidate.StopContending:
 		c.leaveLock()
 	case candidate.Renew:
-		lockCtx, lease := c.lockCtx, c.lease
+		lockCtx := c.lockCtx
+		lease := c.lease
 		c.tasks.Go(func() { c.renew(lockCtx, lease) })
 	case candidate.LetExpire:
 		c.leaveLock()
@@ -136,7 +139,8 @@ func (c *Candidate) endEvent(kind EventKind, what string, e candidate.Effect) {
 }
 
 func (c *Candidate) event(e Event) {
-	c.send(e, e.Kind != LeaderElected && e.Kind != RedisQuorumRegained, nil)
+	failure := e.Kind != LeaderElected && e.Kind != RedisQuorumRegained
+	c.send(e, failure, nil)
 }
 
 func (c *Candidate) send(e Event, failure bool, details []any) {
@@ -208,21 +212,25 @@ func (c *Candidate) renew(ctx context.Context, lease *redlock.Lease) {
 // result to the state machine. It returns an error if too many nodes are ineligible for a quorum,
 // unless a quorum has answered before.
 func (c *Candidate) observe() error {
-	nodes, quorum := c.contender.Nodes(), c.locker.SinceQuorum()
+	nodes := c.contender.Nodes()
+	sinceQuorum := c.locker.SinceQuorum()
 	c.mu.Lock()
-	now, e := c.locker.Now(), candidate.Event{Kind: candidate.Observed}
+	now := c.locker.Now()
+	e := candidate.Event{Kind: candidate.Observed}
 	if w := c.cfg.Workload; w != nil {
 		e.Workload.State, e.Workload.Reason = w.Obstacle()
 		e.Stopped = c.stateMachine.Phase() == candidate.Stopping && w.Stopped(c.stopSince)
 	}
 	if c.cfg.Commands != nil && c.cfg.Commands.Frozen() {
-		e.Workload.State, e.Workload.Reason = StateNoCommand, "podlease exec does not answer: it is frozen or suspended"
+		e.Workload.State = StateNoCommand
+		e.Workload.Reason = "podlease exec does not answer: it is frozen or suspended"
 		// Without this, the term would end as if the app had crashed.
 		c.apply(candidate.Event{Kind: candidate.Explained, Cause: cause.Freeze})
 	}
 	if c.cfg.Forwarder != nil {
 		if why := c.cfg.Forwarder.Obstacle(); why != "" {
-			e.Workload.State, e.Workload.Reason = StateNoForwarder, why
+			e.Workload.State = StateNoForwarder
+			e.Workload.Reason = why
 		}
 	}
 	view := c.contender.View()
@@ -233,8 +241,9 @@ func (c *Candidate) observe() error {
 	wasActive := c.stateMachine.Phase() == candidate.Active
 	isActive := c.apply(e).Active()
 	failed := wasActive && !isActive && e.Workload.Reason != ""
-	events := c.watch.events(now, nodes, quorum, c.stateMachine.Holding())
-	idle, seenQuorum := c.stateMachine.Idle(), c.watch.seenQuorum
+	events := c.watch.events(now, nodes, sinceQuorum, c.stateMachine.Holding())
+	idle := c.stateMachine.Idle()
+	seenQuorum := c.watch.seenQuorum
 	c.mu.Unlock()
 	for _, e := range events {
 		c.event(e)
@@ -247,7 +256,9 @@ func (c *Candidate) observe() error {
 			"reason", view.Reason)
 	}
 	forgetsHolder := view.Holder != "" && view.Remaining <= c.tickInterval()+c.opt.NodeTimeout
-	if idle && now >= c.probeAt && (forgetsHolder || quorum < 0 || quorum >= c.opt.TTL) {
+	quorumUnknown := sinceQuorum < 0 || sinceQuorum >= c.opt.TTL
+	needsProbe := forgetsHolder || quorumUnknown
+	if idle && needsProbe && now >= c.probeAt {
 		// A candidate that does not contend keeps probing the nodes, so readiness and the holder stay
 		// accurate.
 		c.probeAt = now + c.opt.RenewInterval

@@ -87,7 +87,11 @@ func (c *Candidate) workIfActive(
 	defer c.endWork()
 	err = work(ctx, l)
 	c.step(candidate.Event{Kind: candidate.Tick}) // ends ctx if the lease has just expired
-	return ctx.Err() != nil && (err == nil || errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))), err
+	if ctx.Err() == nil {
+		return false, err // work has ended by itself
+	}
+	onlyInterrupted := err == nil || errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))
+	return onlyInterrupted, err
 }
 
 // beginWork returns the leadership. If that is active, the state machine now waits for the work.
@@ -96,8 +100,10 @@ func (c *Candidate) beginWork(cancelWork, cancelLease context.CancelCauseFunc) L
 	defer c.mu.Unlock()
 	l := c.apply(candidate.Event{Kind: candidate.Tick})
 	if l.Active() {
-		c.working, c.cancelWork, c.cancelLease = true, cancelWork, cancelLease
-		c.apply(candidate.Event{Kind: candidate.Tick})
+		c.working = true
+		c.cancelWork = cancelWork
+		c.cancelLease = cancelLease
+		c.apply(candidate.Event{Kind: candidate.Tick}) // shows the work to the state machine
 	}
 	return l
 }
@@ -105,7 +111,9 @@ func (c *Candidate) beginWork(cancelWork, cancelLease context.CancelCauseFunc) L
 func (c *Candidate) endWork() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.working, c.cancelWork, c.cancelLease = false, nil, nil
+	c.working = false
+	c.cancelWork = nil
+	c.cancelLease = nil
 	c.apply(candidate.Event{Kind: candidate.Tick})
 }
 

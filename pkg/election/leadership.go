@@ -92,7 +92,8 @@ type Leadership struct {
 	// Draining says that the workload will be stopped soon. The candidate keeps its lease without
 	// being active. A standby does not contend.
 	Draining bool
-	// Retired says that the workload will be stopped soon, and may act until then.
+	// Retired does not end a term: a retired holder is still active. It says that the workload will be
+	// stopped soon, so the candidate begins no new term until Resume.
 	Retired bool
 	// Halted says that the workload has stopped, and that the candidate is suspended, has run or shuts
 	// down. Before its first term, a candidate waits a TTL for the workload of an earlier process.
@@ -110,8 +111,13 @@ func (l Leadership) Active() bool { return l.Role == Active }
 
 // WithoutTimes returns l without the fields that change by time alone, to compare it with another one.
 func (l Leadership) WithoutTimes() Leadership {
-	l.AsOf, l.Since, l.ValidFor, l.FinishFor, l.HeldFor = time.Time{}, time.Time{}, 0, 0, 0
-	l.RestartIn, l.Ending.FinishFor = 0, 0
+	l.AsOf = time.Time{}
+	l.Since = time.Time{}
+	l.ValidFor = 0
+	l.FinishFor = 0
+	l.HeldFor = 0
+	l.RestartIn = 0
+	l.Ending.FinishFor = 0
 	return l
 }
 

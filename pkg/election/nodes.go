@@ -41,7 +41,9 @@ func (w *nodeWatch) quorumEvent(nodes []redlock.NodeStatus, since time.Duration,
 	if since >= 0 {
 		silence = min(since, silence)
 	}
-	patience, quorum, size := w.quorumPatience(holding), redlock.Quorum(len(nodes)), len(nodes)
+	patience := w.quorumPatience(holding)
+	quorum := redlock.Quorum(len(nodes))
+	size := len(nodes)
 	switch {
 	case !w.quorumLost && silence > patience:
 		w.quorumLost = true

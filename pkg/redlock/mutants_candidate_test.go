@@ -4,7 +4,7 @@ package redlock
 // each.
 var candidateMutants = []mutant{
 	endOfTerm("does not wait until the role is published", "statemachine.go",
-		`return m.now >= m.job.until && m.decideStopping()`, `return m.decideStopping()`),
+		`if !m.jobOver() {`, `if false {`),
 	endOfTerm("does not wait for the forwarder", "actors.go", `m.untilItEnds(Forwarder)`, `0`),
 	endOfTerm("does not wait for a living command", "actors.go", `{goneBy: m.commandGoneBy()}`, `{}`),
 	endOfTerm("does not wait for an app that still answers", "actors.go", `case mayStillRun:`, `case false:`),
@@ -19,7 +19,7 @@ var candidateMutants = []mutant{
 	endOfTerm("forgets a pause in the restart", "statemachine.go", `m.keepOrders()`, ``),
 	endOfTerm("ignores the app's last 2 s", "events.go", `m.orders.appKilledBy = m.appKilledBy()`, ``),
 	endOfTerm("trusts a check from before SIGTERM", "events.go",
-		`m.orders.shutdown, m.term.seenStopped = true, false`, `m.orders.shutdown = true`),
+		`m.term.seenStopped = false`, ``),
 	endOfTerm("trusts the report of one of two commands", "events.go",
 		`m.term.reportedStopped || !e.OthersRun`, `true`),
 }

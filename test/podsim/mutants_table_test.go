@@ -21,7 +21,7 @@ func mutants() []mutant {
 		// The candidate.
 		{"a hand-over restarts no app", overlap, in(restarts, mixed),
 			edit(actorsFile,
-				`m.now >= goneBy && m.Unstopped() && !m.stepsDownOnDelete()`, `false`)},
+				`m.Unstopped() && !m.stepsDownOnDelete()`, `false`)},
 		{"a release follows a loss although the command lives", overlap, in(worker, mixed),
 			edit(actorsFile,
 				`if m.term.reportedStopped {

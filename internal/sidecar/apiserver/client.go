@@ -208,7 +208,8 @@ func statusError(resp *http.Response, body []byte) error {
 	if json.Unmarshal(body, &status) != nil || status.Kind != "Status" {
 		return e
 	}
-	e.Reason, e.Message = status.Reason, status.Message
+	e.Reason = status.Reason
+	e.Message = status.Message
 	for _, c := range status.Details.Causes {
 		e.Fields = append(e.Fields, c.Field)
 	}

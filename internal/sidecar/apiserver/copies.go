@@ -44,7 +44,8 @@ func (c *Client) firstResponse(ctx context.Context, r Request) response {
 }
 
 func (c *Client) sendCopies(ctx context.Context, r Request, responses chan<- response) {
-	for wait, pause := Quick, firstPause; ; pause = min(2*pause, Quick) {
+	wait := Quick
+	for pause := firstPause; ; pause = min(2*pause, Quick) {
 		select {
 		case <-ctx.Done():
 			return
@@ -57,7 +58,8 @@ func (c *Client) sendCopies(ctx context.Context, r Request, responses chan<- res
 		// An overloaded server may turn the copy away while it works on the first request. Any other
 		// refusal is about the request itself.
 		refusal := Refused(got.err)
-		if got.err == nil || refusal != nil && refusal.Code < 500 && refusal.Code != http.StatusTooManyRequests {
+		refusedForGood := refusal != nil && refusal.Code < 500 && refusal.Code != http.StatusTooManyRequests
+		if got.err == nil || refusedForGood {
 			responses <- got
 			return
 		}

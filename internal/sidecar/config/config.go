@@ -105,7 +105,8 @@ func Flags() *settings.Flags {
 }
 
 func newConfig() (*Config, *settings.Flags) {
-	c, f := &Config{}, settings.NewFlags(Program)
+	c := &Config{}
+	f := settings.NewFlags(Program)
 	c.Lease.AddFlags(f)
 	c.Redis.AddFlags(f)
 	c.Identity.AddFlags(f)

@@ -23,7 +23,8 @@ type Pod struct {
 func WithPod(handler http.Handler, pod Pod) http.Handler {
 	budget := pod.StopBudget.String()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h, ending := w.Header(), pod.Ending()
+		h := w.Header()
+		ending := pod.Ending()
 		h.Set(sidecarclient.PermitsHeader, "true")
 		h.Set(sidecarclient.ControlHeader, pod.Control)
 		h.Set(sidecarclient.StopBudgetHeader, budget)
@@ -50,7 +51,8 @@ func NewDocument(l election.Leadership) sidecarclient.Document {
 		Cause: l.Ending.Cause,
 	}
 	if l.Active() {
-		d.Role, d.Active = string(election.Active), true
+		d.Role = string(election.Active)
+		d.Active = true
 		d.FencingToken = l.FencingToken
 		d.ValidForMs = max(l.ValidFor.Milliseconds(), 0)
 	}

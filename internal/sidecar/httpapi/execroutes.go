@@ -169,7 +169,8 @@ func (c *Control) commandProbed(w http.ResponseWriter, r *http.Request, commands
 }
 
 func (c *Control) commandStarted(w http.ResponseWriter, r *http.Request, commands Commands) {
-	container, kind := r.URL.Query().Get("container"), cmp.Or(probe.Kind(r.URL.Query().Get("kind")), probe.Startup)
+	container := r.URL.Query().Get("container")
+	kind := cmp.Or(probe.Kind(r.URL.Query().Get("kind")), probe.Startup)
 	if !commands.Started(container, kind) {
 		writeProblem(w, http.StatusConflict, fmt.Sprintf("container %q has passed no %q probe in this term", container, kind))
 		return

@@ -68,7 +68,8 @@ func NewMetrics(build Build) *Metrics {
 func (m *Metrics) Watch(source MetricsSource, label LabelStatus) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.source, m.label = source, label
+	m.source = source
+	m.label = label
 }
 
 // CountDroppedLines names the counter of lost log lines. Call it before the first scrape.
@@ -93,7 +94,8 @@ func (m *Metrics) ObserveDemotion(d time.Duration) { m.demotion.observe(d) }
 // ServeHTTP writes the metrics as Prometheus text.
 func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	m.mu.Lock()
-	source, label := m.source, m.label
+	source := m.source
+	label := m.label
 	m.mu.Unlock()
 	p := newPage()
 	defer pages.Put(p)
@@ -128,9 +130,13 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (p *page) leadership(l election.Leadership) {
-	valid, token, since := time.Duration(0), uint64(0), time.Time{}
+	valid := time.Duration(0)
+	token := uint64(0)
+	since := time.Time{}
 	if l.Active() {
-		valid, token, since = l.ValidFor, l.FencingToken, l.Since
+		valid = l.ValidFor
+		token = l.FencingToken
+		since = l.Since
 	}
 	p.family("podlease_is_active", gauge, "Whether this candidate is active at the time of the scrape.")
 	p.sample(boolean(l.Active()), "lock", l.Lock)

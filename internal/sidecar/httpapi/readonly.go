@@ -141,7 +141,8 @@ func (h *ReadOnly) holder(w http.ResponseWriter, _ *http.Request) {
 type check = sidecarclient.Check
 
 func writeChecks(w http.ResponseWriter, all sidecarclient.Checks, list ...check) {
-	all.OK, all.Checks = true, list
+	all.OK = true
+	all.Checks = list
 	for _, c := range list {
 		all.OK = all.OK && c.OK
 	}

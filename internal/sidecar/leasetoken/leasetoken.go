@@ -154,7 +154,9 @@ func (s *Source) put(ctx context.Context, l *leaseObject, found bool) error {
 	if found {
 		// The sidecar has no right to update Leases: the admission policy would take it for a program
 		// that has rights of its own.
-		r.Method, r.Path, r.ContentType = http.MethodPatch, append(s.path(), s.name), apiserver.MergePatch
+		r.Method = http.MethodPatch
+		r.Path = append(s.path(), s.name)
+		r.ContentType = apiserver.MergePatch
 	}
 	return s.cfg.API.Do(ctx, r, nil)
 }
@@ -163,8 +165,10 @@ func (s *Source) put(ctx context.Context, l *leaseObject, found bool) error {
 // still current.
 func (s *Source) withToken(old *leaseObject, token uint64) *leaseObject {
 	l := *old
-	l.APIVersion, l.Kind = "coordination.k8s.io/v1", "Lease"
-	l.Metadata.Name, l.Metadata.Namespace = s.name, s.cfg.Namespace
+	l.APIVersion = "coordination.k8s.io/v1"
+	l.Kind = "Lease"
+	l.Metadata.Name = s.name
+	l.Metadata.Namespace = s.cfg.Namespace
 	l.Metadata.Annotations = map[string]string{annotations.FencingToken: strconv.FormatUint(token, 10)}
 	for k, v := range old.Metadata.Annotations {
 		if k != annotations.FencingToken {

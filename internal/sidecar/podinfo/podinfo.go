@@ -39,8 +39,8 @@ type Watch struct {
 // first of consecutive errors.
 func (w *Watch) Poll() (p Pod, changed bool) {
 	files, err := w.stat()
-	if err == nil && unchanged(files[0], w.files[0]) && unchanged(files[1], w.files[1]) &&
-		time.Since(w.reportedAt) < repeatInterval {
+	sameFiles := err == nil && unchanged(files[0], w.files[0]) && unchanged(files[1], w.files[1])
+	if sameFiles && time.Since(w.reportedAt) < repeatInterval {
 		return p, false
 	}
 	if err == nil {
@@ -50,7 +50,8 @@ func (w *Watch) Poll() (p Pod, changed bool) {
 		p.Labels, err = readDownward(filepath.Join(w.Dir, "labels"))
 	}
 	if err == nil {
-		w.files, w.reportedAt = files, time.Now()
+		w.files = files
+		w.reportedAt = time.Now()
 	} else if !w.failing {
 		w.Log.Error(err, "downward API files are unreadable: the sidecar ignores changes of annotations and of the "+
 			"role label until it can read them", "dir", w.Dir)

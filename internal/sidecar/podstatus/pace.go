@@ -60,23 +60,28 @@ type pace struct {
 	recheckWait time.Duration
 }
 
-// due returns how long to wait before the next patch.
+// due returns how long to wait before the next patch. agrees says that want is already confirmed.
 func (p *pace) due(want state, agrees bool) time.Duration {
-	needsRecheck := p.older.possible || p.last.possible && p.abandoned != want
+	lastMayHarm := p.last.possible && p.abandoned != want
+	needsRecheck := p.older.possible || lastMayHarm
+	// A new state does not wait for the back-off of an old one, unless the API server has asked for that.
+	backsOff := p.failures > 0 && (p.retryAfter || want == p.failedState)
 	switch {
 	case agrees && !needsRecheck:
 		return timing.Never
-	case agrees, p.failures > 0 && (p.retryAfter || want == p.failedState):
+	case agrees, backsOff:
 		return time.Until(p.notBefore)
 	}
 	return 0
 }
 
-func (p *pace) abandon(patched state) {
+// expectLateWrite records that a patch with this state has got no reply.
+func (p *pace) expectLateWrite(patched state) {
 	if patched != p.abandoned && p.last.possible {
 		p.older = p.last
 	}
-	p.abandoned, p.last = patched, lateWrite{possible: true}
+	p.abandoned = patched
+	p.last = lateWrite{possible: true}
 }
 
 func (p *pace) succeeded(began time.Time, isRecheck bool) {
@@ -86,14 +91,17 @@ func (p *pace) succeeded(began time.Time, isRecheck bool) {
 	if !isRecheck {
 		p.recheckWait = firstRecheck
 	}
-	p.failures, p.retryAfter, p.notBefore = 0, false, time.Now().Add(p.recheckWait)
+	p.failures = 0
+	p.retryAfter = false
+	p.notBefore = time.Now().Add(p.recheckWait)
 }
 
 func (p *pace) failed(want state, err error) {
 	// An API server that has just started refuses every client until it has loaded the access
 	// rules. So the first refusal after another kind of failure is retried soon.
 	if code := statusCode(err); code != p.code {
-		p.failures, p.code = 0, code
+		p.failures = 0
+		p.code = code
 	}
 	wait := min(longestWait(err), firstRetry<<min(p.failures, 20))
 	wait = wait/2 + rand.N(wait/2+1)
@@ -103,7 +111,8 @@ func (p *pace) failed(want state, err error) {
 		wait += min(refusal.RetryAfter, maxRefused)
 	}
 	p.failures++
-	p.failedState, p.notBefore = want, time.Now().Add(wait)
+	p.failedState = want
+	p.notBefore = time.Now().Add(wait)
 }
 
 func longestWait(err error) time.Duration {
@@ -120,7 +129,11 @@ func longestWait(err error) time.Duration {
 // from a proxy has no reason, and does not count.
 func isGone(err error) bool {
 	r := apiserver.Refused(err)
-	return r != nil && (r.Code == http.StatusNotFound && r.Reason == "NotFound" || isOtherUID(r))
+	if r == nil {
+		return false
+	}
+	notFound := r.Code == http.StatusNotFound && r.Reason == "NotFound"
+	return notFound || isOtherUID(r)
 }
 
 // mayBeApplied reports whether the API server may have applied a failed patch, or may still do so.

@@ -102,7 +102,8 @@ func (p *Publisher) Run(ctx context.Context, src Source) {
 	p.update(func() { p.source = src })
 	for ctx.Err() == nil && !p.ended() {
 		// Get the channels before the state, so that no change in between is missed.
-		updated, changed := p.nextUpdate(), src.Changed()
+		updated := p.nextUpdate()
+		changed := src.Changed()
 		lead := src.Leadership()
 		due, agrees := p.due(p.stateOf(lead))
 		reasonDue := timing.Never
@@ -216,12 +217,14 @@ func (p *Publisher) SetApp(readyTerm, standbyReason string) {
 
 // publish sends one patch and records the result. A recheck repeats a patch that is confirmed.
 func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leadership, isRecheck bool) {
-	want, began := p.stateOf(lead), time.Now()
+	want := p.stateOf(lead)
+	began := time.Now()
 	before, cost := p.lastPublished(want)
+	roleChanges := want.role != before.role
 	var sent atomic.Int32 // the patch and its copies
 	outdated := func() bool {
 		now := p.stateOf(src.Leadership())
-		if sent.Load() > 0 && want.role != before.role {
+		if sent.Load() > 0 && roleChanges {
 			// A new role is on its way. If each detail started it anew, a flapping probe could keep it
 			// from a slow API server for ever. The next patch has the details.
 			return !now.sameTerm(want)
@@ -240,7 +243,8 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 		if outdated() {
 			return errOutdated
 		}
-		if sent.Add(1) == 1 && want.role != before.role {
+		isFirst := sent.Add(1) == 1
+		if isFirst && roleChanges {
 			p.update(func() { p.published.state = state{} }) // until the reply, the label may have either role
 		}
 		return nil
@@ -249,17 +253,22 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 	err := p.cfg.API.Do(patchCtx, request, &answer)
 
 	p.update(func() {
-		if n := sent.Load(); n > 1 || n == 1 && err != nil && mayBeApplied(err) {
-			p.pace.abandon(want)
+		// An unanswered patch can land after a newer one, and label a standby as active. So Run must
+		// write the role again.
+		copies := sent.Load()
+		outcomeUnknown := copies == 1 && err != nil && mayBeApplied(err)
+		if copies > 1 || outcomeUnknown {
+			p.pace.expectLateWrite(want)
 		} else if err != nil {
-			p.published.state = before
+			p.published.state = before // no patch was applied
 		}
 		switch {
 		case err == nil:
 			if p.lastErr != nil {
 				p.cfg.Log.Info("role published after failures", "role", want.role, "attempts", p.attempts+1)
 			}
-			p.lastErr, p.attempts = nil, 0
+			p.lastErr = nil
+			p.attempts = 0
 			p.published.confirm(want, cost, answer)
 			p.pace.succeeded(began, isRecheck)
 		case patchCtx.Err() != nil, errors.Is(err, errOutdated): // the API server did not fail
@@ -270,8 +279,8 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 			p.pace.failed(want, err)
 		}
 	})
-	if err == nil && want.role != before.role {
-		p.reason.published = reasonKey{}
+	if err == nil && roleChanges {
+		p.reason.published = reasonKey{} // the patch has removed the reason
 	}
 }
 
@@ -296,7 +305,9 @@ func (p *Publisher) untilOutdated(
 		defer cancel()
 		sleep(ctx, patience, nil, nil)
 		for ctx.Err() == nil {
-			updated, changed, left := p.nextUpdate(), src.Changed(), untilTermEnds(src.Leadership())
+			updated := p.nextUpdate()
+			changed := src.Changed()
+			left := untilTermEnds(src.Leadership())
 			if outdated() {
 				return
 			}
@@ -308,7 +319,8 @@ func (p *Publisher) untilOutdated(
 
 // end stops publishing because the Pod is gone. The caller holds p.mu.
 func (p *Publisher) end(err error) {
-	p.gone, p.lastErr = true, err
+	p.gone = true
+	p.lastErr = err
 	p.failures++
 	p.cfg.Log.Error(err, "the Pod was deleted or replaced: the sidecar no longer publishes its role",
 		"pod", p.cfg.Pod.Name, "uid", p.cfg.Pod.UID)
@@ -327,7 +339,9 @@ func (p *Publisher) countFailure(want state, err error) {
 	if p.lastErr != nil && statusCode(p.lastErr) == statusCode(err) {
 		log = log.V(1)
 	}
-	p.failures, p.attempts, p.lastErr = p.failures+1, p.attempts+1, err
+	p.failures++
+	p.attempts++
+	p.lastErr = err
 	if statusCode(err) == http.StatusForbidden {
 		log.Info("role not published: the Pod's ServiceAccount may not patch pods/status: "+
 			"bind it to the ClusterRole podlease-sidecar",
@@ -359,6 +373,7 @@ func (p *Publisher) nextUpdate() <-chan struct{} {
 	return p.updated
 }
 
+// update makes a change under the mutex, and wakes Run and Sync.
 func (p *Publisher) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

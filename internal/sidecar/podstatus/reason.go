@@ -60,7 +60,8 @@ func (r *reason) due(l election.Leadership) time.Duration {
 		if r.current == r.published {
 			r.latest = time.Now().Add(r.patience)
 		}
-		r.current, r.settled = next, time.Now().Add(reasonSettles+rand.N(reasonSettles))
+		r.current = next
+		r.settled = time.Now().Add(reasonSettles + rand.N(reasonSettles))
 	}
 	if r.current == r.published && !r.unconfirmed {
 		return timing.Never
@@ -74,11 +75,15 @@ func (r *reason) succeeded() {
 	} else {
 		r.patience = reasonPatience
 	}
-	r.published, r.unconfirmed, r.failed, r.refused = r.current, false, false, false
+	r.published = r.current
+	r.unconfirmed = false
+	r.failed = false
+	r.refused = false
 }
 
 func (r *reason) postpone(unconfirmed, policy bool) {
-	r.unconfirmed, r.refused = r.unconfirmed || unconfirmed, policy
+	r.unconfirmed = r.unconfirmed || unconfirmed
+	r.refused = policy
 	r.settled = time.Now().Add(reasonRetry)
 	r.latest = r.settled
 }

@@ -42,7 +42,9 @@ type app struct{ readyTerm, standbyReason string }
 
 func (p *Publisher) conditionReason(l election.Leadership) string {
 	heldElsewhere := l.Holder != "" && path.Dir(l.Holder) != path.Dir(l.Identity) // [cluster/]namespace/Pod
-	switch a := cmp.Or(p.app.Load(), &app{}); {
+	a := cmp.Or(p.app.Load(), &app{})
+	readyInThisTerm := a.readyTerm != "" && a.readyTerm == l.Term
+	switch {
 	case !p.cfg.ReadinessGate && !p.cfg.ProbesCommand:
 		return ""
 	case !l.Active() && a.standbyReason != "":
@@ -51,11 +53,11 @@ func (p *Publisher) conditionReason(l election.Leadership) string {
 		return annotations.HeldElsewhere
 	case !l.Active():
 		return "Standby"
-	case !p.cfg.ProbesCommand && a.readyTerm != "" && a.readyTerm == l.Term:
+	case !p.cfg.ProbesCommand && readyInThisTerm:
 		return annotations.ProbePassed
 	case !p.cfg.ProbesCommand:
 		return "Active"
-	case a.readyTerm != "" && a.readyTerm == l.Term:
+	case readyInThisTerm:
 		return annotations.AppReady
 	}
 	return annotations.AppNotReady
@@ -130,7 +132,8 @@ func (p *published) agrees(want state) bool {
 }
 
 func (p *published) confirm(want state, cost string, answer podMetadata) {
-	p.state, p.overwritten = want, false
+	p.state = want
+	p.overwritten = false
 	p.cost.confirm(cost, answer)
 }
 

@@ -17,7 +17,9 @@ func (s *sidecar) followDeletion(ctx context.Context) {
 	for known := false; ; {
 		changed := s.candidate.Changed()
 		l := s.candidate.Leadership()
-		if l.Ending.Deleted() && !known && (l.Term != "" || s.opt.Forward) {
+		justDeleted := l.Ending.Deleted() && !known
+		hasWorkToFinish := l.Term != "" || s.opt.Forward
+		if justDeleted && hasWorkToFinish {
 			s.readDeletion(ctx)
 		}
 		known = l.Ending.Deleted()

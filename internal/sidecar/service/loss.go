@@ -83,7 +83,8 @@ func (d *lossDetector) watch(ctx context.Context, leadership func() election.Lea
 // has ended the term, the detector still waits for the event, so it keeps the last active
 // observation.
 func next(last, now observation) observation {
-	if !now.active && last.active && now.at >= last.until {
+	endedByTime := last.active && !now.active && now.at >= last.until
+	if endedByTime {
 		return last
 	}
 	return now

@@ -87,8 +87,10 @@ func (s *sidecar) listen(ctx context.Context) (err error) {
 
 func (s *sidecar) openNodes(context.Context) error {
 	options := nodes.Options(s.opt.Lease, s.opt.Identity.Name)
-	options.NoFencing, options.OnRound = s.opt.Fencing != config.FencingRedis, s.measure
-	options.RunID, options.KeepFor = s.opt.Run.ID, s.opt.Run.KeepFor
+	options.NoFencing = s.opt.Fencing != config.FencingRedis
+	options.OnRound = s.measure
+	options.RunID = s.opt.Run.ID
+	options.KeepFor = s.opt.Run.KeepFor
 	var err error
 	s.locker, err = s.opt.Redis.Open(config.Program, options, s.log)
 	return err
@@ -131,7 +133,9 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		cfg.Workload = s.app
 	}
 	if s.forwarder != nil {
-		cfg.Forwarder, s.command.OnStarting, s.command.OnStopping = s.forwarder, s.forwarder.AwaitPorts, s.forwarder.Hold
+		cfg.Forwarder = s.forwarder
+		s.command.OnStarting = s.forwarder.AwaitPorts
+		s.command.OnStopping = s.forwarder.Hold
 	}
 	s.candidate, err = election.New(s.locker, cfg)
 	if err != nil {

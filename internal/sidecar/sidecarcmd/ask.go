@@ -49,7 +49,8 @@ type request struct {
 const timeoutAllowed = "a duration above 0s and at most 10m, such as 5s"
 
 func newRequest(subcommand string) (*request, *settings.Flags) {
-	r, f := &request{subcommand: subcommand}, settings.NewFlags(program+" "+subcommand)
+	r := &request{subcommand: subcommand}
+	f := settings.NewFlags(program + " " + subcommand)
 	config.AddControlListen(f, &r.address)
 	f.Duration(&r.timeout, 5*time.Second, settings.Flag{
 		Name: "timeout", Usage: "how long to wait for the sidecar's reply", Allowed: timeoutAllowed,
