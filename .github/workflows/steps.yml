@@ -58,5 +58,7 @@ jobs:
           "$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/mamba" \
             --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin
+      # The step arm64 enters a user namespace, in which root has no rights on the runner's folders.
+      - run: chmod o+x "$HOME"
       # The checks need root to install packages and to start servers.
       - run: sudo env "PATH=$PATH" "GOMODCACHE=$(go env GOMODCACHE)" "GOCACHE=$(go env GOCACHE)" "$SCRIPT" "$STEP"
