@@ -6,14 +6,13 @@ import (
 	"crypto/tls"
 	"fmt"
 	"slices"
-	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/testkit/release"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
-	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redislock"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
@@ -102,7 +101,7 @@ func termOf(t *testing.T, sidecar *sidecartest.Sidecar) string {
 	return doc.Term
 }
 
-// asGoroutine runs the sidecar's library in this process, because thousands of processes do not fit.
+// asGoroutine runs the sidecar's lock in this process, because thousands of processes do not fit.
 func asGoroutine(t *testing.T, q *quorum) startFunc {
 	trust := &tls.Config{RootCAs: q.ca.ClientConfig().RootCAs}
 	var configs []redisnode.Config
@@ -117,12 +116,20 @@ func asGoroutine(t *testing.T, q *quorum) startFunc {
 		locker, err := redislock.OpenNodes(configs, redlock.Options{Identity: identity})
 		check(t, err)
 		t.Cleanup(locker.Close)
-		c, err := election.New(locker, election.Config{Lock: lock})
-		check(t, err)
-		go func() { _ = c.Run(t.Context()) }()
+		var last atomic.Pointer[redlock.Lease]
+		work := func(ctx context.Context, lease *redlock.Lease) error {
+			last.Store(lease)
+			<-ctx.Done()
+			return nil
+		}
+		go func() {
+			for t.Context().Err() == nil {
+				_ = locker.Do(t.Context(), lock, work)
+			}
+		}()
 		return func() string {
-			if now := c.Leadership(); now.Active() {
-				return strconv.FormatUint(now.FencingToken, 10)
+			if lease := last.Load(); lease != nil && lease.Holding() {
+				return lease.Term()
 			}
 			return ""
 		}
