@@ -117,7 +117,8 @@ test with 24 Pods without podlease on Kubernetes 1.37, that happened to 4 of 199
 
 Until then, the Pod keeps its old settings, so a holder still works. The controller's requests take
 the same way, so the hand-over after a cordon or a failed trial can be as late. The expiry of a lease
-waits for no annotation.
+waits for no annotation. While the tool waits for an order to arrive, it changes the Pod
+every 3 s, so that the kubelet writes the file again.
 `
 
 // Markdown returns the documentation of all keys.
