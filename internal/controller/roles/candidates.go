@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -30,7 +29,7 @@ type candidate struct {
 
 func newCandidate(pod *corev1.Pod, roleLabel string) candidate {
 	return candidate{
-		Pod: pod, workload: workloadOf(pod), revision: revisionOf(pod), app: appOf(pod), gate: commandCondition(pod),
+		Pod: pod, workload: workloadOf(pod), revision: podview.Revision(pod), app: appOf(pod), gate: commandCondition(pod),
 		alive:  pod.DeletionTimestamp == nil && !podview.Finished(pod),
 		active: pod.Labels[roleLabel] == annotations.RoleActive, trial: readTrial(pod),
 	}
@@ -65,19 +64,6 @@ func workloadOf(pod *corev1.Pod) string {
 		kind = o.Kind
 	}
 	return kind + "/" + podview.WorkloadName(pod)
-}
-
-// revisionOf returns the ReplicaSet of a Deployment's Pod, or the revision of the Pod of a StatefulSet
-// or DaemonSet. It is empty for other Pods.
-func revisionOf(pod *corev1.Pod) string {
-	o := metav1.GetControllerOfNoCopy(pod)
-	switch {
-	case o != nil && o.Kind == "ReplicaSet":
-		return o.Name
-	case o != nil && (o.Kind == "StatefulSet" || o.Kind == "DaemonSet"):
-		return pod.Labels[appsv1.ControllerRevisionHashLabelKey]
-	}
-	return ""
 }
 
 // waitsForCommand reports whether the Pod is Ready only if the command of its revision works.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 func podNamed(name string, change ...func(*corev1.Pod)) *corev1.Pod {
@@ -79,7 +80,7 @@ func TestTrimPodKeepsTheFieldsThatControllersRead(t *testing.T) {
 	}
 	e, ok := podcache.ElectionOf(got)
 	if !ok || e != (election{Namespace: "shop", Lock: "shop/a", Quorum: "default"}) ||
-		!newCandidate(got, annotations.Role).canTakeOver() || token(got) != 5 || revisionOf(got) != "orders-r1" ||
+		!newCandidate(got, annotations.Role).canTakeOver() || token(got) != 5 || podview.Revision(got) != "orders-r1" ||
 		!podcache.HasSidecar(got) {
 		t.Errorf("election %+v of %+v", e, got)
 	}

@@ -30,7 +30,7 @@ type revision struct {
 func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map[string]revision, error) {
 	byWorkload := map[string][]*corev1.Pod{}
 	for _, pod := range pods {
-		if revisionOf(pod) != "" && !podview.Finished(pod) {
+		if podview.Revision(pod) != "" && !podview.Finished(pod) {
 			byWorkload[workloadOf(pod)] = append(byWorkload[workloadOf(pod)], pod)
 		}
 	}
@@ -42,9 +42,9 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 		}
 		revisions := map[string]bool{}
 		for _, pod := range pods {
-			revisions[revisionOf(pod)] = true
+			revisions[podview.Revision(pod)] = true
 		}
-		found := revision{name: revisionOf(pods[0])}
+		found := revision{name: podview.Revision(pods[0])}
 		var err error
 		if len(revisions) > 1 {
 			found, err = c.newest(ctx, pods[0].Namespace, pods)
@@ -84,7 +84,7 @@ func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev
 		if err := client.IgnoreNotFound(c.Live.Get(ctx, key, set)); err != nil {
 			return revision{}, fmt.Errorf("read ReplicaSet %s: %w", key, err)
 		}
-		if n := replicaSetRevision(set); n > highest {
+		if n := podview.RevisionNumber(set); n > highest {
 			newest = revision{o.Name, seconds(set.Spec.MinReadySeconds)}
 			highest = n
 		}
@@ -115,21 +115,7 @@ func (c *Controller) latestGeneration(
 		return n
 	}
 	newest := slices.MaxFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(generation(a), generation(b)) })
-	return revision{revisionOf(newest), seconds(set.Spec.MinReadySeconds)}, nil
-}
-
-// revisionAnnotations are the annotations in which Deployments and Argo Rollouts write a revision's
-// number.
-var revisionAnnotations = []string{"deployment.kubernetes.io/revision", "rollout.argoproj.io/revision"}
-
-// replicaSetRevision returns the revision number of a ReplicaSet, or -1 if it has none.
-func replicaSetRevision(set *appsv1.ReplicaSet) int64 {
-	for _, a := range revisionAnnotations {
-		if n, err := strconv.ParseInt(set.Annotations[a], 10, 64); err == nil {
-			return n
-		}
-	}
-	return -1
+	return revision{podview.Revision(newest), seconds(set.Spec.MinReadySeconds)}, nil
 }
 
 func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }
