@@ -14,7 +14,6 @@ import (
 
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/handover"
-	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/pauses"
 )
@@ -49,20 +48,15 @@ func (t *tool) pauseCommand() *cobra.Command {
 	}, &timeout)
 }
 
-func (t *tool) resumeCommand() *cobra.Command {
-	return t.changeCommand(&cobra.Command{
-		Use: "resume [flags] NAME", Short: "let paused Pods become active again",
-		Long: "Sets the annotation podlease.io/paused of all Pods to false, and removes the pause from the\n" +
-			"ConfigMap " + pauses.ConfigMap + ".\n" + pauseRights,
-		Example: t.examples([2]string{"resume web", "the workload web in the current namespace"}),
-	}, t.resume)
-}
-
 // pause pauses the present Pods even if it cannot record the pause, because that may be urgent.
 func (t *tool) pause(
 	ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string, timeout time.Duration,
 ) error {
 	candidates, err := findLock(ctx, k, scope, "pause", name)
+	if missing, ok := errors.AsType[*cluster.NotFoundError](err); ok && len(missing.Idle) > 0 {
+		return fmt.Errorf("%w, so nothing has changed: to keep it stopped, leave it at 0 replicas, or set spec.suspend "+
+			"of a CronJob", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -121,50 +115,6 @@ func (t *tool) requestFor(k *cluster.Cluster, scope cluster.Scope, c cluster.Can
 	}
 }
 
-func (t *tool) resume(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) error {
-	candidates, err := findLock(ctx, k, scope, "resume", name)
-	if _, noPods := errors.AsType[*cluster.NotFoundError](err); noPods {
-		return t.resumeWithoutPods(ctx, k, scope, name, err)
-	}
-	if err != nil {
-		return err
-	}
-	recorded := slices.ContainsFunc(candidates, func(c cluster.Candidate) bool {
-		return c.Annotations[annotations.LockPaused] != ""
-	})
-	for _, p := range pausesOf(candidates) {
-		// A user who may only patch Pods can end a pause that has no record.
-		if err := k.RemovePause(ctx, p.Namespace, p.Lock); err != nil && (recorded || !apierrors.IsForbidden(err)) {
-			return err
-		}
-	}
-	return t.setPaused(ctx, k, candidates, annotations.False, "resumed")
-}
-
-// resumeWithoutPods resumes a workload that is scaled to zero, or a CronJob between two runs.
-func (t *tool) resumeWithoutPods(
-	ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string, notFound error,
-) error {
-	found, err := k.FindPauses(ctx, scope, name)
-	if _, workload, ok := cluster.ParseWorkload(name); ok && len(found) == 0 &&
-		(err == nil || apierrors.IsForbidden(err)) {
-		found, err = k.FindPauses(ctx, scope, workload)
-	}
-	switch {
-	case err != nil && !apierrors.IsForbidden(err):
-		return err
-	case len(found) == 0:
-		return notFound
-	case len(found) > 1:
-		return &settings.Error{Text: fmt.Sprintf("resume: %q is paused in several namespaces: set --namespace", name)}
-	}
-	if err := k.RemovePause(ctx, found[0].Namespace, found[0].Lock); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(t.Stdout, "lock %s resumed: it has no Pods now\n", found[0].Lock)
-	return err
-}
-
 // pausesOf returns one record for each namespace. The candidates are sorted by their namespaces.
 func pausesOf(candidates []cluster.Candidate) (out []cluster.Pause) {
 	for _, c := range candidates {
@@ -173,17 +123,19 @@ func pausesOf(candidates []cluster.Candidate) (out []cluster.Pause) {
 	return slices.Compact(out)
 }
 
+// setPaused changes as many Pods as it can, and returns the first error.
 func (t *tool) setPaused(
 	ctx context.Context, k *cluster.Cluster, candidates []cluster.Candidate, value, result string,
-) error {
+) (failure error) {
 	for _, c := range candidates {
 		reasons := pauses.ReasonsOf(c.Annotations)
 		err := k.Annotate(ctx, c, reasons.OwnKey(), value)
-		if apierrors.IsNotFound(err) { // the other Pods still need the change
+		if apierrors.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
-			return err
+			failure = cmp.Or(failure, err)
+			continue
 		}
 		if reasons.Conflict != "" {
 			fmt.Fprintf(t.Stdout, "pod %s stays paused, because Pod %q has other Redis nodes: run %s doctor\n",
@@ -192,5 +144,5 @@ func (t *tool) setPaused(
 		}
 		fmt.Fprintf(t.Stdout, "pod %s %s\n", c.ID(), result)
 	}
-	return nil
+	return failure
 }

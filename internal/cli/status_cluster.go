@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -22,7 +23,13 @@ type clusterReport struct {
 
 func fromCluster(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, name string) (report, error) {
 	candidates, err := k.Find(ctx, scope, name)
-	if err != nil {
+	var recorded []cluster.Pause // stays empty for a user who may only list Pods
+	if missing, ok := errors.AsType[*cluster.NotFoundError](err); ok {
+		recorded, _ = k.FindPauses(ctx, scope, missing)
+	} else if err == nil && name == "" {
+		recorded, _ = k.Pauses(ctx, scope, "")
+	}
+	if err != nil && len(recorded) == 0 {
 		return nil, err
 	}
 	answers := k.Ask(ctx, candidates)
@@ -37,7 +44,13 @@ func fromCluster(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, n
 	for _, shared := range cluster.SharedMachines(candidates) {
 		r.Notes = append(r.Notes, shared.Found()+": "+shared.Advice())
 	}
-	if len(candidates) == 0 {
+	for _, p := range recorded {
+		if !p.HasPod(candidates) {
+			found, remedy := p.WithoutPods()
+			r.Notes = append(r.Notes, plaintext.Escape(found+": "+remedy))
+		}
+	}
+	if len(candidates) == 0 && len(recorded) == 0 {
 		r.Notes = append(r.Notes, "no Pod has podlease's sidecar here: choose another namespace with "+
 			"-n or -A, or set the annotation podlease.io/mode in the Pod template")
 	}

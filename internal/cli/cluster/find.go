@@ -10,6 +10,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
@@ -21,14 +23,19 @@ type Scope struct {
 	All bool
 }
 
-// NotFoundError means that no lock and no workload has the name.
+// NotFoundError means that no candidate is of a lock or workload with the name.
 type NotFoundError struct {
 	Name, Place string
 	// Near are similar names of locks, the most similar one first.
 	Near []string
+	// Idle are the workloads that the name matches, such as a CronJob between two runs.
+	Idle []advice.Workload
 }
 
 func (e *NotFoundError) Error() string {
+	if len(e.Idle) > 0 {
+		return fmt.Sprintf("%s %s has no running Pod with podlease's sidecar", e.Idle[0].Kind, e.Idle[0].ID())
+	}
 	text := fmt.Sprintf("no lock or workload %q in %s", e.Name, e.Place)
 	if len(e.Near) > 0 {
 		return text + ": did you mean " + strings.Join(e.Near, " or ") + "?"
@@ -55,6 +62,9 @@ func (c *Cluster) Find(ctx context.Context, scope Scope, name string) ([]Candida
 	})
 	if missing, ok := errors.AsType[*NotFoundError](err); ok {
 		missing.Name = name
+		missing.Idle = slices.DeleteFunc(missing.Idle, func(w advice.Workload) bool {
+			return strings.ToLower(w.Kind)+"s" != kind.Resource
+		})
 	}
 	return found, err
 }
@@ -75,7 +85,20 @@ func (c *Cluster) find(
 			candidates = all
 		}
 	}
-	return nil, &NotFoundError{Name: name, Place: place(namespace), Near: near(candidates, name)}
+	workloads, _ := c.Workloads(ctx, namespace) // those that the user may list
+	idle := slices.DeleteFunc(workloads, func(w advice.Workload) bool {
+		return !w.WantsSidecar() || !isOneOf(name, w.Namespace, lockOf(w), w.ID())
+	})
+	return nil, &NotFoundError{Name: name, Place: place(namespace), Near: near(candidates, name), Idle: idle}
+}
+
+func lockOf(w advice.Workload) string {
+	return cmp.Or(w.Template.Annotations[annotations.Lock], w.ID())
+}
+
+// isOneOf reports whether a name, with or without the namespace, is among the full names.
+func isOneOf(name, namespace string, full ...string) bool {
+	return slices.Contains(full, name) || slices.Contains(full, namespace+"/"+name)
 }
 
 // FindAgain returns the present candidates of the lock of one that Find has returned. There may be none.
@@ -100,10 +123,7 @@ func (c *Cluster) namespaceOf(scope Scope, name string) string {
 // named returns the candidates of the locks that match a name. The name can be the name of the lock
 // or of a workload, with or without the namespace.
 func named(candidates []Candidate, name string) []Candidate {
-	return sharingALock(candidates, func(c Candidate) bool {
-		names := []string{c.Lock, c.Workload}
-		return slices.Contains(names, name) || slices.Contains(names, c.Namespace+"/"+name)
-	})
+	return sharingALock(candidates, func(c Candidate) bool { return isOneOf(name, c.Namespace, c.Lock, c.Workload) })
 }
 
 // sharingALock returns all candidates of the locks in which one candidate matches.

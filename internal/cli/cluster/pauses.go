@@ -5,13 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/pod/pauses"
 )
 
@@ -39,28 +42,39 @@ func (c *Cluster) RecordPause(ctx context.Context, namespace, lock string) error
 
 // RemovePause removes the record of a paused lock, if there is one.
 func (c *Cluster) RemovePause(ctx context.Context, namespace, lock string) error {
-	if _, err := c.patchPauses(ctx, namespace, lock, nil); err != nil && !apierrors.IsNotFound(err) {
+	return c.removePause(ctx, namespace, lock)
+}
+
+// CheckRemovePause is a dry run of RemovePause.
+func (c *Cluster) CheckRemovePause(ctx context.Context, namespace, lock string) error {
+	return c.removePause(ctx, namespace, lock, metav1.DryRunAll)
+}
+
+func (c *Cluster) removePause(ctx context.Context, namespace, lock string, dryRun ...string) error {
+	if _, err := c.patchPauses(ctx, namespace, lock, nil, dryRun...); err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("remove the pause from ConfigMap %s/%s: %w", namespace, pauses.ConfigMap, err)
 	}
 	return nil
 }
 
-func (c *Cluster) patchPauses(ctx context.Context, namespace, lock string, value *string) (*corev1.ConfigMap, error) {
+func (c *Cluster) patchPauses(
+	ctx context.Context, namespace, lock string, value *string, dryRun ...string,
+) (*corev1.ConfigMap, error) {
 	patch, err := json.Marshal(map[string]map[string]*string{"data": {pauses.Key(lock): value}})
 	if err != nil {
 		return nil, err
 	}
 	record := &corev1.ConfigMap{}
 	return record, c.Request(http.MethodPatch, configMaps, namespace).Name(pauses.ConfigMap).
+		VersionedParams(&metav1.PatchOptions{DryRun: dryRun}, c.params).
 		SetHeader("Content-Type", string(types.MergePatchType)).Body(patch).Do(ctx).Into(record)
 }
 
 // Pause is the record of a paused lock.
 type Pause struct{ Namespace, Lock string }
 
-// FindPauses returns the recorded pauses of a lock, which may have no Pods. The scope and the name
-// work as in [Cluster.Find].
-func (c *Cluster) FindPauses(ctx context.Context, scope Scope, name string) ([]Pause, error) {
+// Pauses returns the recorded pauses where [Cluster.Find] first looks for the name, which may be empty.
+func (c *Cluster) Pauses(ctx context.Context, scope Scope, name string) ([]Pause, error) {
 	list, namespace := &corev1.ConfigMapList{}, c.namespaceOf(scope, name)
 	options := metav1.ListOptions{FieldSelector: "metadata.name=" + pauses.ConfigMap}
 	if err := c.List(ctx, configMaps, namespace, options, list); err != nil {
@@ -68,11 +82,40 @@ func (c *Cluster) FindPauses(ctx context.Context, scope Scope, name string) ([]P
 	}
 	var found []Pause
 	for _, record := range list.Items {
-		for _, lock := range []string{name, record.Namespace + "/" + name} {
+		for _, lock := range slices.Sorted(maps.Values(record.Data)) {
 			if _, paused := record.Data[pauses.Key(lock)]; paused {
 				found = append(found, Pause{record.Namespace, lock})
 			}
 		}
 	}
 	return found, nil
+}
+
+// FindPauses returns the recorded pauses of a lock or workload of which [Cluster.Find] has found no Pod.
+func (c *Cluster) FindPauses(ctx context.Context, scope Scope, missing *NotFoundError) ([]Pause, error) {
+	find := func(name string) ([]Pause, error) {
+		all, err := c.Pauses(ctx, scope, name)
+		return slices.DeleteFunc(all, func(p Pause) bool {
+			return p.Lock != name && p.Lock != p.Namespace+"/"+name && !slices.ContainsFunc(missing.Idle, p.appliesTo)
+		}), err
+	}
+	found, err := find(missing.Name)
+	none := len(found) == 0 && (err == nil || apierrors.IsForbidden(err))
+	if _, workload, ok := ParseWorkload(missing.Name); ok && none {
+		return find(workload)
+	}
+	return found, err
+}
+
+func (p Pause) appliesTo(w advice.Workload) bool { return p == Pause{w.Namespace, lockOf(w)} }
+
+// WithoutPods describes a pause that only its record shows.
+func (p Pause) WithoutPods() (found, remedy string) {
+	return fmt.Sprintf("lock %s is paused, so its next Pods start paused", p.Lock),
+		fmt.Sprintf("to end the pause, run podlease resume --namespace %s %s", p.Namespace, p.Lock)
+}
+
+// HasPod reports whether the pause applies to one of the candidates.
+func (p Pause) HasPod(candidates []Candidate) bool {
+	return slices.ContainsFunc(candidates, func(c Candidate) bool { return p == Pause{c.Namespace, c.Lock} })
 }

@@ -44,7 +44,7 @@ type Role struct {
 	Agrees bool `json:"agrees"`
 	// State is the state of the candidate, for programs. It is empty without an answer.
 	State string `json:"state,omitempty"`
-	// Reason explains to users why the Pod is not active.
+	// Reason explains to users why the Pod is not active, or cannot work.
 	Reason string `json:"reason,omitempty"`
 	// FinishForMs is for how long the app may still finish its work, after a planned end of its term.
 	FinishForMs int64 `json:"finishForMs,omitempty"`
@@ -92,9 +92,11 @@ func Locks(candidates []Candidate, answers []Answer) []Lock {
 
 func roleOf(c Candidate, a Answer) Role {
 	r := Role{Namespace: c.Namespace, Name: c.Name, Labelled: c.Label()}
+	obstacle := c.Obstacle(a).Text
 	if a.Err != nil {
 		r.Role, r.Reason, r.Problem = c.Label(), c.reason(), a.Err.Error()
 		r.Silent = c.IsSilent(a)
+		r.addReason(obstacle)
 		if apierrors.IsForbidden(a.Err) {
 			r.Problem = "you have no permission to query the sidecar"
 		}
@@ -102,14 +104,19 @@ func roleOf(c Candidate, a Answer) Role {
 	}
 	r.Answered, r.Role, r.State, r.Reason = true, a.Role, a.State, a.Reason
 	r.FinishForMs = a.FinishForMs
-	if c.CommandFailed() {
-		r.Reason = strings.TrimSuffix("the command of its revision failed, so the rollout waits; "+r.Reason, "; ")
-	}
+	r.addReason(obstacle)
 	if c.TrialInterrupted() {
-		r.Reason = strings.TrimSuffix("its trial was interrupted too often, so the rollout waits; "+r.Reason, "; ")
+		r.addReason("its trial was interrupted too often, so the rollout waits")
 	}
 	r.Agrees = (c.Label() == annotations.RoleActive) == a.Active
 	return r
+}
+
+// addReason puts a text before the reason, unless the role has it already.
+func (r *Role) addReason(text string) {
+	if text != "" && text != r.Reason && text != r.Problem {
+		r.Reason = strings.TrimSuffix(text+"; "+r.Reason, "; ")
+	}
 }
 
 // reason returns the reason why the Pod is not active, from its annotation or its conditions.

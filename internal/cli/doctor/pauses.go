@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 
+	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -18,4 +19,17 @@ func (e *examination) pauses(context.Context) (success string, err error) {
 		}
 	}
 	return "", nil
+}
+
+// pausesWithoutPods shows the pauses that no Pod shows. They do not change the exit code, because a
+// pause is on purpose, and its record outlives a deleted workload.
+func (e *examination) pausesWithoutPods(ctx context.Context) (success string, err error) {
+	recorded, err := e.Pauses(ctx, cluster.Scope{Namespace: e.namespace, All: e.namespace == ""}, "")
+	for _, p := range recorded {
+		if !p.HasPod(e.candidates) {
+			found, remedy := p.WithoutPods()
+			e.report(lockStillPaused, redischeck.Fit, remedy, "%s", found)
+		}
+	}
+	return "", err
 }

@@ -5,12 +5,14 @@ package doctor
 type problem string
 
 const (
+	activePodUnready        problem = "active-pod-unready"
 	certificateExpires      problem = "certificate-expires"
 	defaultsRefusePods      problem = "defaults-refuse-pods"
 	duplicateActiveLabel    problem = "duplicate-active-label"
 	leaseNotObeyed          problem = "lease-not-obeyed"
 	lockStillPaused         problem = "lock-still-paused"
 	noActivePod             problem = "no-active-pod"
+	noUsableStandby         problem = "no-usable-standby"
 	nodeListsDiffer         problem = "node-lists-differ"
 	notChecked              problem = "not-checked"
 	peerPortClosed          problem = "peer-port-closed"

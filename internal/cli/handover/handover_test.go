@@ -138,6 +138,14 @@ var handOvers = map[string]struct {
 			w.meanwhile = func() { w.meanwhile = func() { become(w.b, election.StateHeldByOther) } }
 		}, "a:down", "standbys: 1\npod shop/b is active\n",
 	},
+	"a revision that has failed its trial is no standby": {
+		func(w *world) {
+			become(w.c, election.StatePaused)
+			w.b.Status.Conditions = []corev1.PodCondition{
+				{Type: annotations.CommandWorks, Status: corev1.ConditionFalse, Reason: annotations.CommandFailed},
+			}
+		}, "", "no standby can take over (shop/b: the command of its revision failed",
+	},
 	"--force reports that the role has returned": {
 		func(w *world) { w.withoutStandbys(); w.Force = true; w.wins(w.a) }, "a:down",
 		"error: the role has returned to pod shop/a",

@@ -9,7 +9,6 @@ import (
 
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/pod/annotations"
-	"github.com/podlease/podlease/internal/pod/podview"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -31,7 +30,7 @@ func (p pod) inState(states ...election.State) bool {
 
 // restsAfterStepDown reports whether the Pod has stepped down, and will soon contend again by itself.
 func (p pod) restsAfterStepDown() bool {
-	return p.inState(election.StateSteppedDown, election.StateSteppingDown)
+	return p.inState(election.StateSteppedDown, election.StateSteppingDown) && !p.Obstacle(p.answer).Lasting
 }
 
 // isFinishingWork reports whether the Pod's term has had a planned end, and its app still works.
@@ -53,19 +52,7 @@ func (p pod) gracePeriod() time.Duration {
 
 func (p pod) canTakeOver() bool { return p.standby() && p.obstacle() == "" }
 
-// obstacle says why a standby cannot take over, or returns an empty string. The sidecar's answer is
-// newer than the Pod's status, and has more details.
-func (p pod) obstacle() string {
-	switch {
-	case p.answer.Draining, p.answer.State != "" && !p.inState(election.StateHeldByOther, election.StateContending):
-		return cmp.Or(p.answer.Reason, p.answer.State)
-	case p.answer.LacksQuorum():
-		return "too few Redis nodes answer its sidecar"
-	case p.SidecarKnown() && p.NotRunning() != "":
-		return "the sidecar does not run: " + p.NotRunning()
-	}
-	return podview.Obstacle(p.Pod)
-}
+func (p pod) obstacle() string { return p.Obstacle(p.answer).Text }
 
 // newTermSince reports whether an active Pod has begun another term than before.
 func (p pod) newTermSince(before pod) bool {

@@ -1,0 +1,56 @@
+package tool_test
+
+import (
+	"context"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+var _ = Describe("status, doctor and step-down agree", func() {
+	doctor := func(ctx context.Context, ws *workers) diagnosis {
+		return diagnose(podlease(ctx, "doctor", "-n", ws.namespace, "-o=json"))
+	}
+
+	It("that a paused standby cannot take over", func(ctx SpecContext) {
+		ws := newWorkers(ctx, "paused-standby")
+		holder := ws.startHolder(ctx, "orders-a")
+		standby := ws.start(ctx, "orders-b")
+		Expect(doctor(ctx, ws).of("no-usable-standby")).To(BeZero())
+
+		standby.patch(ctx, `{"metadata":{"annotations":{"podlease.io/paused":"true"}}}`)
+		Eventually(ctx, standby.sidecar.Leadership).Should(HaveField("Reason", HavePrefix("paused")))
+		says := MatchRegexp(`orders-b.*paused by the annotation`)
+		Expect(doctor(ctx, ws).of("no-usable-standby")).To(And(HaveField("Verdict", "warning"), HaveField("Found", says)))
+		Expect(podlease(ctx, "status", "paused-standby/orders").stdout).To(says)
+		Expect(podlease(ctx, "step-down", "paused-standby/orders").stderr).To(says)
+		holder.works(ctx)
+
+		holder.sidecar.Terminate()
+		Expect(holder.sidecar.ExitCode(ctx)).To(BeZero())
+		Consistently(standby.writes, time.Second).Should(BeZero(), "the warning was wrong")
+	}, SpecTimeout(2*timeout))
+
+	It("that the holder is unready, and that a failed revision cannot replace it", func(ctx SpecContext) {
+		ws := newWorkers(ctx, "unready-holder")
+		holder := ws.startHolder(ctx, "orders-a")
+		holder.patch(ctx, `{"status":{"containerStatuses":[{"name":"app","ready":false}],
+			"initContainerStatuses":[{"name":"podlease","started":true,"ready":true}]}}`, "status")
+		Expect(doctor(ctx, ws).of("active-pod-unready")).To(BeZero(), "the app may still be starting")
+
+		holder.patch(ctx, `{"metadata":{"annotations":{"podlease.io/active-since":"2020-01-01T00:00:00.000Z"}}}`)
+		says := MatchRegexp(`orders-a.*active.*container app is not ready`)
+		Expect(doctor(ctx, ws).of("active-pod-unready")).To(And(HaveField("Verdict", "warning"), HaveField("Found", says)))
+		Expect(podlease(ctx, "status", "unready-holder/orders").stdout).To(says)
+
+		failed := ws.start(ctx, "orders-b")
+		failed.patch(ctx, `{"status":{"conditions":[
+			{"type":"podlease.io/command-works","status":"False","reason":"CommandFailed"}]}}`, "status")
+		Eventually(ctx, failed.sidecar.Leadership).Should(HaveField("Reason", HavePrefix("held by")))
+		r := podlease(ctx, "step-down", "unready-holder/orders")
+		Expect(r.stderr).To(ContainSubstring("orders-b: the command of its revision failed"))
+		holder.works(ctx)
+		Expect(failed.writes()).To(BeZero())
+	}, SpecTimeout(2*timeout))
+})
