@@ -21,6 +21,10 @@ spec:
         readinessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
+        livenessProbe:                # laxer than the readiness probe, and checks no dependency
+          httpGet: {path: /healthz, port: http}
+          timeoutSeconds: 5
+          failureThreshold: 6
 ---
 apiVersion: v1
 kind: Service

@@ -37,6 +37,9 @@ spec:
         readinessProbe:
           tcpSocket: {port: mqtt}
           periodSeconds: 2
+        livenessProbe:                # laxer than the readiness probe, and checks no dependency
+          tcpSocket: {port: mqtt}
+          failureThreshold: 6
         volumeMounts:
         - {name: config, mountPath: /config}
       volumes:

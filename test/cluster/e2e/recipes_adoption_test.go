@@ -14,7 +14,8 @@ var adoptionStories = []story{
 	{"adopt-worker", "a running worker never runs twice, on the way to podlease and back", adoptsWorker},
 	{"adopt-server", "a running server keeps its Service, whose targetPort is a number", adoptsServer()},
 	{"adopt-unnamed", "a running server keeps its Service, although its port has no name",
-		adoptsServer(container("ports: [{containerPort: 8080, name: null}], readinessProbe: {httpGet: {port: 8080}}"))},
+		adoptsServer(container("ports: [{containerPort: 8080, name: null}], readinessProbe: {httpGet: {port: 8080}}, " +
+			"livenessProbe: {httpGet: {port: 8080}}"))},
 	{"adopt-singleton", "a running singleton behind a headless Service becomes the recipe", adoptsSingleton},
 	{"adopt-inject", "a workload with only the sidecar is reported until its app asks", reportsBareInject},
 }
