@@ -1,15 +1,18 @@
+import { get } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const sidecar = process.env.PODLEASE_URL
 
+/** @returns {Promise<boolean>} */
 async function active() {
   if (!sidecar) return false // without podlease, this Pod is never active
-  try {
-    const reply = await fetch(`${sidecar}/leader`, { method: 'HEAD', signal: AbortSignal.timeout(1000) })
-    return reply.status === 200
-  } catch { // no reply in time
-    return false
-  }
+  return new Promise(resolve => {
+    // Unlike fetch, a request without the shared agent never goes through a proxy.
+    get(`${sidecar}/leader`, { agent: false, signal: AbortSignal.timeout(1000) }, reply => {
+      reply.resume()
+      resolve(reply.statusCode === 200)
+    }).on('error', () => resolve(false)) // no reply in time
+  })
 }
 
 for (;; await sleep(100))

@@ -26,7 +26,10 @@ var _ = Describe("A worker of docs/snippets", func() {
 			behaviour.ExpectActive(ctx, active)
 			f := newFront(active)
 			withoutPodlease := startWorker(interpreter, snippet)
-			steps := startWorker(interpreter, snippet, "PODLEASE_URL="+f.URL)
+			proxy := httptest.NewServer(http.NotFoundHandler()) // a worker that asks it never works
+			DeferCleanup(proxy.Close)
+			steps := startWorker(interpreter, snippet, "PODLEASE_URL="+f.URL,
+				"http_proxy="+proxy.URL, "no_proxy=", "NO_PROXY=", "NODE_USE_ENV_PROXY=1")
 			Eventually(steps).WithContext(ctx).Should(BeNumerically(">=", 3))
 
 			By("pausing the sidecar")
