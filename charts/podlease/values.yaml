@@ -253,7 +253,7 @@ webhook:
   timeoutSeconds: 5
   # -- Port of the webhook in the controller's Pods. Private GKE clusters can reach port 10250 without an extra firewall rule.
   port: 9443
-  # -- Add the sidecar only to Pods in these namespaces.
+  # -- Add the sidecar only to Pods in these namespaces. Elsewhere, all replicas of an annotated workload work at once, so label a namespace before you annotate its workloads.
   namespaceSelector: {}
   # -- Add the sidecar only to Pods with these labels.
   objectSelector: {}

@@ -230,7 +230,8 @@ func (e *examination) injection(ctx context.Context) (success string, err error)
 	}
 	if len(without) > 0 {
 		e.report(sidecarMissing, redischeck.Warning,
-			"delete these Pods, so that Kubernetes creates them again through the webhook",
+			"check that the chart's webhook.namespaceSelector and webhook.objectSelector select them; "+
+				"then delete these Pods, so that Kubernetes creates them again through the webhook",
 			"%d Pods have podlease.io/mode or podlease.io/inject, but no sidecar: %s", len(without), some(without))
 	}
 	return fmt.Sprintf("all Pods with podlease.io/mode or podlease.io/inject have the sidecar (Pods: %d)",

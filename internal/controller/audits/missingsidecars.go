@@ -133,8 +133,10 @@ func (m *MissingSidecars) report(found []*metav1.ObjectMeta) {
 		}
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: meta.Namespace, Name: meta.Name, UID: meta.UID}}
 		m.Events.Eventf(pod, nil, corev1.EventTypeWarning, "SidecarMissing", "Inject",
-			"The Pod has podlease.io/mode or podlease.io/inject, but no sidecar: "+
-				"delete the Pod, so that its owner creates it again")
+			"The Pod has podlease.io/mode or podlease.io/inject, but no sidecar, so it may work beside the active Pod: "+
+				"if the chart's webhook.namespaceSelector or webhook.objectSelector leaves it out, "+
+				"add the selected label to its namespace or its template; "+
+				"then delete the Pod, so that its owner creates it again")
 		m.Log.Info("pod runs without its sidecar", "namespace", meta.Namespace, "pod", meta.Name)
 	}
 	m.reported = reported
