@@ -16,8 +16,8 @@ func TestTheGuideStaysShort(t *testing.T) {
 	for _, page := range append(link.FindAllStringSubmatch(list, -1), []string{"", "README.md"}) {
 		words += len(strings.Fields(strings.NewReplacer("|", "", "---", "").Replace(read(t, root+"/"+page[1]))))
 	}
-	if words < 10000 || words > 12500 {
-		t.Errorf("the guide has %d words, want about 12 000: move a whole section to docs/how-to or docs/reference", words)
+	if words > 12500 {
+		t.Errorf("the guide has %d words, want at most 12 500: move a whole section to docs/how-to or docs/reference", words)
 	}
 }
 

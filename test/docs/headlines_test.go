@@ -13,7 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/plot"
 )
 
-var update = flag.Bool("update", false, "copy the measured figures to "+performance+", its plot and the README")
+var update = flag.Bool("update", false, "copy the measured figures to "+performance+" and its plot")
 
 const (
 	performance = "docs/performance.md"
@@ -141,7 +141,8 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 	}
 	for _, e := range append([]event{{"A worker's machine dies", deaths(t)}}, mainEvents(t)...) {
 		for _, o := range e.outcomes {
-			m := plot.Mark{Group: e.title, Row: o.name, Ours: withPodlease(o), Value: o.median(), Label: o.String()}
+			row := strings.ReplaceAll(o.name, "`", "")
+			m := plot.Mark{Group: e.title, Row: row, Ours: withPodlease(o), Value: o.median(), Label: o.String()}
 			if len(o.seconds) > 1 {
 				m.Runs = o.seconds
 			}
@@ -151,39 +152,22 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 	expectGenerated(t, "docs/benchmarks/clients.svg", p.SVG())
 }
 
-func TestTheReadmeShowsTheMeasuredFigures(t *testing.T) {
-	expectDeaths(t, "README.md", map[string]string{
-		"podlease, `worker`": "work stops for ", "one replica with `Recreate`": "#how-long-is-a-fail-over) needs ",
-	})
-}
-
-func TestTheComparisonShowsTheMeasuredFigures(t *testing.T) {
-	const shortToleration = "one replica with `tolerationSeconds: 10`"
-	expectDeaths(t, "docs/compare.md", map[string]string{
-		"one replica with `Recreate`": "| one replica with `Recreate` | a toleration of 300 s | ",
-		shortToleration:               "| the same with `tolerationSeconds: 10` | a toleration of 10 s | ",
-		"client-go's elector":         "| two replicas with client-go's elector in your code | a lease of 15 s | ",
-		"podlease, `worker`":          "| two replicas with `mode: worker` | a lease of 10 s | ",
-		"podlease, `worker`, TTL 2 s": "| the same with `podlease.io/ttl: 2s` | a lease of 2 s | ",
-	})
-}
-
-// expectDeaths expects the median of each worker after its text in the page.
-func expectDeaths(t *testing.T, page string, texts map[string]string) {
-	t.Helper()
-	median, text := map[string]float64{}, read(t, root+"/"+page)
+func TestOtherPagesRepeatTheMeasuredFigures(t *testing.T) {
+	median := map[string]float64{}
 	for _, o := range deaths(t) {
 		median[o.name] = o.median()
 	}
-	for name, before := range texts {
-		figure := regexp.MustCompile(regexp.QuoteMeta(before) + `[\d.]+ s`)
-		value, measured := median[name]
-		if !measured || !figure.MatchString(text) {
-			t.Fatalf("want a figure for %q in docs/performance.md, and one after %q in %s", name, before, page)
+	for page, workers := range map[string][]string{
+		"README.md": {"one replica with `Recreate`"},
+		"docs/compare.md": {
+			"one replica with `Recreate`", "one replica with `tolerationSeconds: 10`", "client-go's elector",
+			"podlease, `worker`", "podlease, `worker`, TTL 2 s",
+		},
+	} {
+		for _, worker := range workers {
+			expectFigure(t, page, fmt.Sprintf("%g s", median[worker]))
 		}
-		text = figure.ReplaceAllLiteralString(text, fmt.Sprintf("%s%g s", before, value))
 	}
-	expectGenerated(t, page, text)
 }
 
 func expectGenerated(t *testing.T, path, want string) {

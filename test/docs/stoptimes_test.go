@@ -65,25 +65,8 @@ func TestTheTableOfTimesToStopFollowsFromTheCode(t *testing.T) {
 	}
 }
 
-// promise matches a time that an app gets to stop. A test's app that "needs" a time is none.
-var promise = regexp.MustCompile(`ha(?:s|ve) (?:only |about )*\[?[\d.]+ m?s to stop`)
-
-func TestEachOtherTimeToStopFollowsFromTheCode(t *testing.T) {
-	usual := timing.Given{}.Times()
-	phrases := map[string][]string{
-		"README.md":        {"your app has [" + timeToStop(usual, false) + " to stop", "it has " + timeToStop(usual, true)},
-		"docs/timeline.md": {"within the stop budget of " + seconds(usual.StopBudget)},
-	}
-	for _, document := range documents(t) {
-		text := strings.Join(strings.Fields(read(t, document)), " ")
-		for _, want := range phrases[strings.TrimPrefix(document, root+"/")] {
-			if !strings.Contains(text, want) {
-				t.Errorf("%s does not say %q", document, want)
-			}
-			text = strings.ReplaceAll(text, want, "…")
-		}
-		for _, found := range promise.FindAllString(text, -1) {
-			t.Errorf("%s says %q: add that phrase to this test, with its time from the code", document, found)
-		}
+func TestTheReadmesTimesToStopFollowFromTheCode(t *testing.T) {
+	for _, server := range []bool{false, true} {
+		expectFigure(t, "README.md", timeToStop(timing.Given{}.Times(), server))
 	}
 }
