@@ -98,14 +98,14 @@ func (m *StateMachine) decideStopping() bool {
 	// A release would let the next Pod begin beside an app that only a restart stops.
 	needsRestart := m.Unstopped() && !m.stepsDownOnDelete()
 	if m.now >= goneBy && needsRestart {
-		return m.become(Closed, causeRestart)
+		return m.become(Closed, triggerRestart)
 	}
 	if m.now >= goneBy {
-		return m.become(Releasing, causeStopped)
+		return m.become(Releasing, triggerStopped)
 	}
 	timedOut := m.orders.shutdown && m.now >= max(m.orders.shutdownBy, m.budgetEnd())
 	if goneBy == timing.Never && timedOut {
-		return m.become(Closed, causeRunning)
+		return m.become(Closed, triggerRunning)
 	}
 	return false
 }

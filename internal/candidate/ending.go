@@ -3,7 +3,7 @@ package candidate
 import (
 	"time"
 
-	end "github.com/podlease/podlease/internal/lease/cause"
+	"github.com/podlease/podlease/internal/lease/cause"
 )
 
 // Ending says how a term ends. The sidecar, podlease exec and the forwarder follow only this value.
@@ -20,7 +20,7 @@ type Ending struct {
 	// Deletion says how sure the candidate is that its Pod is being deleted.
 	Deletion Deletion
 	// Cause says why the last term has ended, such as "step-down". It is empty while a term lasts.
-	Cause end.Cause
+	Cause cause.Cause
 }
 
 // Deleted reports whether the Pod may be being deleted. Each wait that keeps two Pods from acting

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	end "github.com/podlease/podlease/internal/lease/cause"
+	"github.com/podlease/podlease/internal/lease/cause"
 )
 
 // EventKind says what happened.
@@ -52,7 +52,7 @@ type Event struct {
 	Actor       Actor
 	Acts        bool
 	Reason      string
-	Cause       end.Cause
+	Cause       cause.Cause
 	Ran         bool   // ContendingEnded: the run of scheduled work has succeeded, so the candidate stops contending
 	Workload    Status // why the workload cannot act; zero if it can
 	Stopped     bool   // a check that began after the end of the term and after Shutdown found that the workload stopped
@@ -91,7 +91,7 @@ type Effect struct {
 	Priority int
 	Token    uint64
 	Reason   string
-	Cause    end.Cause
+	Cause    cause.Cause
 	Took     time.Duration
 	Orders   Orders
 }
@@ -131,7 +131,7 @@ func (m *StateMachine) record(e Event) {
 	case LeaseLost:
 		m.onLost(e.Reason, e.Cause)
 	case Explained:
-		m.term.explained = e.Cause
+		m.term.reportedCause = e.Cause
 	case Done:
 		m.onDone(e)
 	case HookRan:
@@ -156,7 +156,7 @@ func (m *StateMachine) record(e Event) {
 
 // onLost records that the lease is lost. It reports Lost if the workload still needed the lease,
 // and otherwise Released.
-func (m *StateMachine) onLost(reason string, why end.Cause) {
+func (m *StateMachine) onLost(reason string, why cause.Cause) {
 	kind := Released
 	stillWorks := m.Ending().Planned || m.acts[Work] || m.Unstopped()
 	if m.inTerm() || stillWorks {
@@ -167,7 +167,7 @@ func (m *StateMachine) onLost(reason string, why end.Cause) {
 	m.term.lost = true
 	m.emit(Effect{Kind: kind, Token: m.term.fencingToken, Reason: reason, Cause: m.term.cause})
 	if m.inTerm() {
-		m.become(Stopping, causeLost)
+		m.become(Stopping, triggerLost)
 	}
 }
 
@@ -178,16 +178,16 @@ func (m *StateMachine) onAcquired(e Event) {
 	m.term = term{}
 	m.lossReason = ""
 	if late {
-		m.become(Releasing, causeAcquiredLate)
+		m.become(Releasing, triggerAcquiredLate)
 		return
 	}
 	m.emit(Effect{Kind: Renew})
 	if m.settings.FetchTokens {
-		m.become(AwaitingToken, causeNeedsToken)
+		m.become(AwaitingToken, triggerNeedsToken)
 		return
 	}
 	m.grant(e.Token)
-	m.become(Active, causeAcquired)
+	m.become(Active, triggerAcquired)
 }
 
 // onDone handles the answer to the last job. It ignores the answer to an earlier job: a fencing
@@ -236,9 +236,9 @@ func (m *StateMachine) recordOrder(e Event) {
 		m.orders.shutdownBy = m.now + max(m.settings.DrainTimeout, m.settings.StopBudget)
 		m.orders.appKilledBy = m.appKilledBy()
 	case StepDown:
-		m.stepDown(causeStepDown, e.Rest)
+		m.stepDown(triggerStepDown, e.Rest)
 	case StepDownOnFailure:
-		m.stepDown(causeWorkload, e.Rest)
+		m.stepDown(triggerWorkload, e.Rest)
 	case StoppedActing:
 		m.term.reportedStopped = true
 		if m.phase == Active && m.orders.retired { // it was to stay active only until its workload stops
@@ -249,9 +249,9 @@ func (m *StateMachine) recordOrder(e Event) {
 			m.planEnd()
 		}
 		if e.Failed {
-			m.term.explained = end.AppFailed
+			m.term.reportedCause = cause.AppFailed
 		}
-		m.stepDown(causeCommand, m.countRun(e.Failed))
+		m.stepDown(triggerCommand, m.countRun(e.Failed))
 		m.term.reportedStopped = m.term.reportedStopped || !e.OthersRun
 	case Prioritize:
 		m.orders.priority = e.Priority
@@ -264,7 +264,7 @@ func (m *StateMachine) recordOrder(e Event) {
 
 // stepDown ends the current term. After that, the candidate does not contend for the time rest, so
 // that a standby can acquire the lease.
-func (m *StateMachine) stepDown(why cause, rest time.Duration) {
+func (m *StateMachine) stepDown(why trigger, rest time.Duration) {
 	if m.inTerm() {
 		m.become(Stopping, why)
 	}

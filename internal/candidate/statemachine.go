@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	end "github.com/podlease/podlease/internal/lease/cause"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/lease/timing"
 )
 
@@ -80,38 +80,38 @@ func (p Phase) String() string {
 	return [...]string{"starting", "standby", "awaiting token", "active", "draining", "stopping", "releasing", "closed"}[p]
 }
 
-// cause is the reason for a change of phase. Its text is for people: it appears in the log and in
+// trigger is the reason for a change of phase. Its text is for people: it appears in the log and in
 // the diagram of docs/architecture.md.
-type cause string
+type trigger string
 
 const (
-	causePublished    cause = "the role is published, or a second has passed"
-	causeAcquired     cause = "the candidate acquired the lease"
-	causeNeedsToken   cause = "the candidate acquired the lease, and has to fetch a fencing token"
-	causeAcquiredLate cause = "the candidate acquired the lease while it stopped contending"
-	causeToken        cause = "the fencing token has arrived"
-	causeNoToken      cause = "no fencing token has arrived in time"
-	causeDrain        cause = "drain"
-	causeResume       cause = "resume"
-	causeLost         cause = "the lease was lost"
-	causeStepDown     cause = "step down"
-	causePause        cause = "pause"
-	causeCommand      cause = "the command has ended"
-	causeWorkload     cause = "the workload cannot act"
-	causeShutdown     cause = "shutdown"
-	causeStopped      cause = "the workload has stopped, or its stop budget has passed"
-	causeRunning      cause = "the workload still runs"
-	causeRestart      cause = "only a restart stops the app"
-	causeReleased     cause = "the nodes have answered, or a second has passed"
+	triggerPublished    trigger = "the role is published, or a second has passed"
+	triggerAcquired     trigger = "the candidate acquired the lease"
+	triggerNeedsToken   trigger = "the candidate acquired the lease, and has to fetch a fencing token"
+	triggerAcquiredLate trigger = "the candidate acquired the lease while it stopped contending"
+	triggerToken        trigger = "the fencing token has arrived"
+	triggerNoToken      trigger = "no fencing token has arrived in time"
+	triggerDrain        trigger = "drain"
+	triggerResume       trigger = "resume"
+	triggerLost         trigger = "the lease was lost"
+	triggerStepDown     trigger = "step down"
+	triggerPause        trigger = "pause"
+	triggerCommand      trigger = "the command has ended"
+	triggerWorkload     trigger = "the workload cannot act"
+	triggerShutdown     trigger = "shutdown"
+	triggerStopped      trigger = "the workload has stopped, or its stop budget has passed"
+	triggerRunning      trigger = "the workload still runs"
+	triggerRestart      trigger = "only a restart stops the app"
+	triggerReleased     trigger = "the nodes have answered, or a second has passed"
 )
 
-// plannedCauses end a term although nothing has failed.
-var plannedCauses = []cause{causeDrain, causeStepDown, causePause, causeShutdown}
+// plannedTriggers end a term although nothing has failed.
+var plannedTriggers = []trigger{triggerDrain, triggerStepDown, triggerPause, triggerShutdown}
 
 // transition allows one change of phase.
 type transition struct {
 	from []Phase
-	when cause
+	when trigger
 	to   Phase
 }
 
@@ -119,26 +119,26 @@ var termPhases = []Phase{AwaitingToken, Active, Draining}
 
 // transitions lists all changes of phase that are allowed.
 var transitions = []transition{
-	{[]Phase{Starting}, causePublished, Standby},
-	{[]Phase{Standby}, causeAcquired, Active},
-	{[]Phase{Standby}, causeNeedsToken, AwaitingToken},
-	{[]Phase{Standby}, causeAcquiredLate, Releasing}, // no workload acted under the lease
-	{[]Phase{Standby}, causeShutdown, Closed},
-	{[]Phase{AwaitingToken}, causeToken, Active},
-	{[]Phase{AwaitingToken}, causeNoToken, Stopping}, // another candidate may get a token
-	{[]Phase{AwaitingToken, Active}, causeDrain, Draining},
-	{[]Phase{Draining}, causeResume, Active},
-	{[]Phase{Draining}, causeResume, AwaitingToken},
-	{termPhases, causeLost, Stopping},
-	{termPhases, causeStepDown, Stopping},
-	{termPhases, causePause, Stopping},
-	{termPhases, causeCommand, Stopping},
-	{termPhases, causeShutdown, Stopping},
-	{termPhases, causeWorkload, Stopping},
-	{[]Phase{Stopping}, causeStopped, Releasing},
-	{[]Phase{Stopping}, causeRunning, Closed}, // the lease expires by itself (rule 13)
-	{[]Phase{Stopping}, causeRestart, Closed}, // the lease expires by itself here too
-	{[]Phase{Releasing}, causeReleased, Standby},
+	{[]Phase{Starting}, triggerPublished, Standby},
+	{[]Phase{Standby}, triggerAcquired, Active},
+	{[]Phase{Standby}, triggerNeedsToken, AwaitingToken},
+	{[]Phase{Standby}, triggerAcquiredLate, Releasing}, // no workload acted under the lease
+	{[]Phase{Standby}, triggerShutdown, Closed},
+	{[]Phase{AwaitingToken}, triggerToken, Active},
+	{[]Phase{AwaitingToken}, triggerNoToken, Stopping}, // another candidate may get a token
+	{[]Phase{AwaitingToken, Active}, triggerDrain, Draining},
+	{[]Phase{Draining}, triggerResume, Active},
+	{[]Phase{Draining}, triggerResume, AwaitingToken},
+	{termPhases, triggerLost, Stopping},
+	{termPhases, triggerStepDown, Stopping},
+	{termPhases, triggerPause, Stopping},
+	{termPhases, triggerCommand, Stopping},
+	{termPhases, triggerShutdown, Stopping},
+	{termPhases, triggerWorkload, Stopping},
+	{[]Phase{Stopping}, triggerStopped, Releasing},
+	{[]Phase{Stopping}, triggerRunning, Closed}, // the lease expires by itself (rule 13)
+	{[]Phase{Stopping}, triggerRestart, Closed}, // the lease expires by itself here too
+	{[]Phase{Releasing}, triggerReleased, Standby},
 }
 
 // contention says whether the candidate competes for the lock.
@@ -163,8 +163,8 @@ type term struct {
 	tokenKnown      bool
 	tokenBy         time.Duration // without a fencing token at this time, the term ends
 	lost            bool
-	cause           end.Cause
-	explained       end.Cause     // what the caller has said about its next order
+	cause           cause.Cause
+	reportedCause   cause.Cause   // from the event Explained, or from a failed command
 	endedAt         time.Duration // when the candidate stopped being active
 	finishBy        time.Duration // the end of the grace period; 0 unless the end was planned
 	budgetFrom      time.Duration // when the stop budget begins: at endedAt, or when a command may finish no longer
@@ -257,7 +257,7 @@ func (m *StateMachine) decide() bool {
 	switch m.phase {
 	case Starting:
 		if m.jobOver() || m.orders.shutdown {
-			return m.become(Standby, causePublished)
+			return m.become(Standby, triggerPublished)
 		}
 	case Standby:
 		return m.decideStandby()
@@ -265,7 +265,7 @@ func (m *StateMachine) decide() bool {
 		return m.decideHolding()
 	case Stopping:
 		if m.term.lost && m.Unstopped() { // the restart needs the whole stop budget
-			return m.become(Closed, causeRestart)
+			return m.become(Closed, triggerRestart)
 		}
 		if !m.jobOver() {
 			return false // a release before the label is gone could leave two Pods with that label
@@ -273,7 +273,7 @@ func (m *StateMachine) decide() bool {
 		return m.decideStopping()
 	case Releasing:
 		if m.jobOver() {
-			return m.become(Standby, causeReleased)
+			return m.become(Standby, triggerReleased)
 		}
 	case Closed:
 	}
@@ -298,7 +298,7 @@ func (m *StateMachine) decideStandby() bool {
 		m.contention = leaving
 		m.emit(Effect{Kind: StopContending})
 	case m.orders.shutdown && m.contention == notContending:
-		return m.become(Closed, causeShutdown)
+		return m.become(Closed, triggerShutdown)
 	}
 	return false
 }
@@ -315,28 +315,28 @@ func (m *StateMachine) decideHolding() bool {
 		m.start(FetchToken, m.term.tokenBy-m.now)
 		return false
 	}
-	m.lossReason = string(causeNoToken)
+	m.lossReason = string(triggerNoToken)
 	m.retryAt = m.now + tokenRest
-	return m.become(Stopping, causeNoToken)
+	return m.become(Stopping, triggerNoToken)
 }
 
-// wantedPhase returns the phase that a holder must have now, and the cause if that is a change.
-func (m *StateMachine) wantedPhase() (Phase, cause) {
+// wantedPhase returns the phase that a holder must have now, and the trigger if that is a change.
+func (m *StateMachine) wantedPhase() (Phase, trigger) {
 	switch {
 	case m.orders.paused, m.orders.pauseReason != "":
-		return Stopping, causePause
+		return Stopping, triggerPause
 	case m.workloadEndsTerm():
-		return Stopping, causeWorkload
+		return Stopping, triggerWorkload
 	case m.orders.shutdown:
-		return Stopping, causeShutdown
+		return Stopping, triggerShutdown
 	case m.orders.draining:
-		return Draining, causeDrain
+		return Draining, triggerDrain
 	case !m.term.tokenKnown:
-		return AwaitingToken, causeResume
+		return AwaitingToken, triggerResume
 	case m.phase == AwaitingToken:
-		return Active, causeToken
+		return Active, triggerToken
 	}
-	return Active, causeResume
+	return Active, triggerResume
 }
 
 // workloadEndsTerm reports whether the state of the workload ends the term. An app that shuts down
@@ -350,7 +350,7 @@ func (m *StateMachine) workloadEndsTerm() bool {
 // become changes the phase. If transitions does not allow the change, there is a bug in this
 // package. Then the state machine reports a fault and ends the term, which is always safe. become
 // always returns true, which is what decide reports after a change.
-func (m *StateMachine) become(to Phase, why cause) bool {
+func (m *StateMachine) become(to Phase, why trigger) bool {
 	kind := PhaseChanged
 	text := transitionText(m.phase, to, why)
 	allowed := slices.ContainsFunc(transitions, func(t transition) bool {
@@ -364,7 +364,7 @@ func (m *StateMachine) become(to Phase, why cause) bool {
 	if m.phase == Stopping {
 		m.emit(Effect{Kind: Ended, Took: m.now - m.term.endedAt})
 	}
-	if m.phase == Active && slices.Contains(plannedCauses, why) {
+	if m.phase == Active && slices.Contains(plannedTriggers, why) {
 		m.planEnd()
 	}
 	m.noteCause(to, why)
@@ -374,12 +374,12 @@ func (m *StateMachine) become(to Phase, why cause) bool {
 }
 
 // transitionText describes a transition for people.
-func transitionText(from, to Phase, why cause) string {
+func transitionText(from, to Phase, why trigger) string {
 	return fmt.Sprintf("%v -> %v: %s", from, to, why)
 }
 
 // enter emits the effects with which the new phase begins.
-func (m *StateMachine) enter(why cause) {
+func (m *StateMachine) enter(why trigger) {
 	switch m.phase {
 	case AwaitingToken:
 		m.term.tokenBy = m.now + m.settings.TokenTimeout
@@ -390,7 +390,7 @@ func (m *StateMachine) enter(why cause) {
 		m.term.finishBy = 0
 		m.mayActUntil = timing.Never
 	case Stopping:
-		if why == causeWorkload && m.workloadObstacle.State == StateNoCommand {
+		if why == triggerWorkload && m.workloadObstacle.State == StateNoCommand {
 			m.orders.rest = m.countRun(true) // podlease exec was killed or is frozen, so it cannot report a failure
 		}
 		m.term.endedAt = m.now
@@ -402,15 +402,15 @@ func (m *StateMachine) enter(why cause) {
 	case Releasing:
 		m.mayActUntil = m.now
 		m.start(Release, answerLimit)
-		wasElected := why == causeStopped && m.term.tokenKnown
+		wasElected := why == triggerStopped && m.term.tokenKnown
 		if wasElected && !m.term.lost { // onLost has already reported the end of a lost term
 			m.emit(Effect{Kind: Released, Token: m.term.fencingToken, Cause: m.term.cause})
 		}
 	case Closed:
-		if why == causeRunning {
+		if why == triggerRunning {
 			m.emit(Effect{Kind: LetExpire})
 		}
-		if why == causeRestart {
+		if why == triggerRestart {
 			reason := cmp.Or(m.lossReason, "the app has not reported its stop within the stop budget")
 			m.emit(Effect{Kind: Restart, Reason: reason})
 		}

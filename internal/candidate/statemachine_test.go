@@ -279,7 +279,7 @@ func TestAnUndefinedTransitionEndsTheTerm(t *testing.T) {
 	if s.stateMachine.Phase() != Active {
 		t.Fatalf("phase %v, want active", s.stateMachine.Phase())
 	}
-	s.stateMachine.become(Starting, causeAcquired)
+	s.stateMachine.become(Starting, triggerAcquired)
 	if s.stateMachine.Phase() != Stopping || s.stateMachine.effects[len(s.stateMachine.effects)-2].Kind != Fault {
 		t.Fatalf("phase %v, effects %+v, want the phase stopping and a fault",
 			s.stateMachine.Phase(), s.stateMachine.effects)

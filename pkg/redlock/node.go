@@ -182,8 +182,8 @@ type Reply struct {
 	Fence uint64
 	// Record is the value of Keys.Run after the request, or empty. A release does not read it.
 	Record string
-	// Standbys is how many standbys received the notice of a release. If it is 0, the callers of one
-	// Locker leave no gap for other processes.
+	// Standbys is how many standbys received the notice of a release. If it is 0, the Locker's
+	// next caller contends at once.
 	Standbys int
 }
 

@@ -32,7 +32,7 @@ func jsonVariable(c *corev1.Container, name string) []byte {
 }
 
 // originalProbe returns a probe as the user wrote it. Istio turns HTTP, TCP and gRPC probes into
-// requests to its proxy. Through these, the sidecar would take the end of the proxy for the end of
+// requests to its proxy. Through these, the sidecar would mistake the proxy's exit for that of
 // the app, and would require a gRPC probe that only ranks the candidates.
 func originalProbe(pod *corev1.Pod, p *corev1.Probe) *corev1.Probe {
 	proxy := cmp.Or(podview.Named(pod.Spec.Containers, istioProxy), podview.Named(pod.Spec.InitContainers, istioProxy))

@@ -133,17 +133,17 @@ func (k *keeper) do(e stopping.Effect, l launch) error {
 		k.signalRest()
 	case stopping.SuspendAll:
 		k.suspended = true
-		k.signalAll(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
+		k.signalGroupAndOthers(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
 	case stopping.ContinueAll:
 		k.suspended = false
-		k.signalAll(syscall.SIGCONT, syscall.SIGCONT)
+		k.signalGroupAndOthers(syscall.SIGCONT, syscall.SIGCONT)
 	case stopping.KillAll:
 		k.killAll()
 	case stopping.LowerPriority:
 		if k.cpuLimited {
 			k.lowerPriority()
 		}
-	case stopping.Report:
+	case stopping.Report: // the guard is frozen or dead, so the keeper says that the command lives
 		go k.reporter.Lives(context.Background()) // the loop must not wait; the request has a deadline
 	}
 	return nil
@@ -187,7 +187,7 @@ func (k *keeper) start(l launch) error {
 	})
 	k.status.PID = int32(pid)
 	if err == nil {
-		k.bystander = newBystander()
+		k.bystander = newBystander() // idles in a group of its own, and shows if a supervisor signals all processes
 	}
 	return err
 }

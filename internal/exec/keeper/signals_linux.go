@@ -57,7 +57,7 @@ func (k *keeper) allGot(now time.Duration, sig syscall.Signal) bool {
 func (k *keeper) signal(sig syscall.Signal) {
 	switch {
 	case k.status.Exited:
-		k.signalAll(sig, sig)
+		k.signalGroupAndOthers(sig, sig)
 	case !k.ToGroup:
 		_ = syscall.Kill(int(k.status.PID), sig)
 	case sig == syscall.SIGTERM:
@@ -68,7 +68,7 @@ func (k *keeper) signal(sig syscall.Signal) {
 	}
 }
 
-func (k *keeper) signalAll(toGroup, toOthers syscall.Signal) {
+func (k *keeper) signalGroupAndOthers(toGroup, toOthers syscall.Signal) {
 	for _, pid := range k.signalGroup(toGroup) {
 		_ = syscall.Kill(pid, toOthers)
 	}
@@ -81,7 +81,7 @@ func (k *keeper) killAll() {
 		_ = syscall.Kill(-int(k.status.PID), syscall.SIGKILL)
 	}
 	k.bystander.end()
-	k.signalAll(syscall.SIGKILL, syscall.SIGKILL)
+	k.signalGroupAndOthers(syscall.SIGKILL, syscall.SIGKILL)
 }
 
 // processes returns the processes of the command.

@@ -5,7 +5,8 @@ import (
 	"errors"
 )
 
-// noticeRoom lets a notice arrive while waiting clients fill the limit of connections.
+// noticeRoom is how many extra connections may bring a new holder's address (rule 24), while waiting
+// clients fill the limit.
 const noticeRoom = 4
 
 var errLimit = errors.New("too many connections: raise podlease.io/forward-memory, which sets --max-connections")

@@ -21,7 +21,7 @@ var errRestart error = &exit.Error{Code: exit.Lost, Text: "term ended, with --re
 // ordersFile is the content of --orders-file.
 type ordersFile struct {
 	Paused bool          `json:"paused"`
-	Rest   time.Duration `json:"restNs"`
+	Rest   time.Duration `json:"restNs"` // the whole wait after a step-down; 0 once that wait has begun
 }
 
 // newRestart returns nil without --restarts-app. If the sidecar cannot read or write the file, it
