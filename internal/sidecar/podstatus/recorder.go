@@ -70,22 +70,24 @@ func (r *Recorder) Record(e election.Event) {
 	}
 }
 
-// Run sends events until ctx ends. Then it has one second for the events that still wait.
+// Run sends events until ctx ends. Then it has one second for those that wait or are under way.
 func (r *Recorder) Run(ctx context.Context) {
+	// The sidecar ends right after its release, so ctx itself would cancel the event LeaderReleased.
+	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })()
 	for {
 		select {
 		case e := <-r.queue:
-			r.send(ctx, e)
+			r.send(sending, e)
 		case <-ctx.Done():
-			r.flush(context.WithoutCancel(ctx))
+			r.flush(sending)
 			return
 		}
 	}
 }
 
 func (r *Recorder) flush(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
 	for ctx.Err() == nil {
 		select {
 		case e := <-r.queue:

@@ -1,6 +1,7 @@
 package podstatus
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"testing"
@@ -97,4 +98,31 @@ func TestRecordNeverBlocksAndRequestsAreLimited(t *testing.T) {
 			t.Error("no event after the API server returned")
 		}
 	})
+}
+
+func TestAnEventUnderWayHasOneSecondAfterTheEnd(t *testing.T) {
+	for write, want := range map[time.Duration]time.Duration{time.Second / 2: time.Second / 2, time.Minute: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newFakeAPIServer()
+			p.setFault(func(req *http.Request) *http.Response {
+				select {
+				case <-time.After(write):
+				case <-req.Context().Done():
+				}
+				return answer(200, "{}")
+			})
+			r, err := NewRecorder(p.client(t), ownPod, logr.Discard())
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Record(election.Event{Kind: election.LeaderReleased})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Nanosecond)
+			defer cancel()
+			began := time.Now()
+			r.Run(ctx)
+			if took := time.Since(began).Round(time.Millisecond); took != want {
+				t.Errorf("a write of %v was open for %v, want %v", write, took, want)
+			}
+		})
+	}
 }
