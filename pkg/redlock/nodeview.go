@@ -34,7 +34,7 @@ func (node *nodeView) quarantined(now time.Duration) bool {
 }
 
 // noReply is the outcome of a take before the node's first reply.
-const noReply Outcome = 0
+const noReply = 0
 
 // take has what one node replied to the takes of the current token. A take is a request that sets
 // or extends the lock's key: see OpTake.

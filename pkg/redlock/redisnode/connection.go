@@ -136,7 +136,7 @@ func (c *lentConn) Read(p []byte) (int, error) {
 	}
 	n := copy(p, c.received[:c.checked])
 	c.received = c.received[n:]
-	c.checked = c.checked - n
+	c.checked -= n
 	return n, nil
 }
 

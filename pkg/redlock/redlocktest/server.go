@@ -48,7 +48,7 @@ func NewServer(name string, age time.Duration) *Server {
 
 func (s *Server) start(startedAt time.Time) {
 	s.startedAt = startedAt
-	s.runs = s.runs + 1
+	s.runs++
 	s.keys = map[string]entry{}
 	s.fences = map[string]uint64{}
 }
@@ -70,7 +70,7 @@ func (s *Server) RestartWithData() {
 	defer s.mu.Unlock()
 	s.startedAt = s.now()
 	s.restarted = time.Now()
-	s.runs = s.runs + 1
+	s.runs++
 	for sub := range s.subs {
 		sub.interrupt()
 	}

@@ -196,10 +196,13 @@ func (q *quorum) measure(t *testing.T) (report func()) {
 // cgroup is the folder of a control group, of version 1 or 2.
 type cgroup string
 
-const cgroupsV1 = "/sys/fs/cgroup/cpu"
+const (
+	cgroupsV1 = "/sys/fs/cgroup/cpu"
+	cgroupsV2 = "/sys/fs/cgroup"
+)
 
 func newCgroup(t *testing.T, name string) cgroup {
-	dir := filepath.Join("/sys/fs/cgroup", name)
+	dir := filepath.Join(cgroupsV2, name)
 	if _, err := os.Stat(cgroupsV1); err == nil {
 		dir = filepath.Join(cgroupsV1, name)
 	}
