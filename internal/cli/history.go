@@ -14,6 +14,7 @@ import (
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/internal/lease/cause"
 )
 
 const historyAbout = `Shows the last terms of a lock: which Pod was active, from when to when, why that ended, whether
@@ -105,6 +106,9 @@ func (h historyReport) writeTerms(w io.Writer) {
 			gap = "-"
 		case t.GapMs != nil:
 			gap = about + (time.Duration(*t.GapMs) * time.Millisecond).Round(100*time.Millisecond).String()
+			if t.Cause == cause.Expired { // a holder that is only cut off works on after its last renewal
+				gap = "up to " + gap
+			}
 		case isLast && t.EndWasSeen():
 			gap = "until now"
 		default:

@@ -74,7 +74,7 @@ func TestStories(t *testing.T) {
 			[]step{holds(1, "a"), holds(30, ""), holds(37, "me"), holds(38, "me")}, "a 1-20 expired, me 37-",
 		},
 		"a restarted sidecar waits for the lease of its dead process": {
-			[]step{sees(1, "me", election.StateHeldByOther), holds(9, "me")}, "me 1-1 expired, me 9-",
+			[]step{sees(5, "me", election.StateHeldByOther), holds(13, "me")}, "me 3-3 expired, me 13-",
 		},
 		"the keys of a lost lease are no new term": {
 			[]step{holds(1, "me"), ends(5, cause.RedisQuorum), sees(6, "me", election.StateHeldByOther), holds(15, "me")},

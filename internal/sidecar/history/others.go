@@ -84,8 +84,8 @@ func (h *List) explainEnd(last *term, l election.Leadership, sinceNotice time.Du
 		reopen(last)
 	case isNextHolder && wouldBeNotified && !notified:
 		lastRenewal := last.End.Add(-h.ttl)
-		if lastRenewal.Before(last.Start.Time) {
-			lastRenewal = last.Start.Time
+		if lastRenewal.Before(last.Start.Time) { // the holder was already dead when this candidate first saw it
+			last.Start = at(lastRenewal)
 		}
 		setEnd(last, lastRenewal, cause.Expired)
 		h.expired++

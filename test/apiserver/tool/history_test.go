@@ -28,7 +28,7 @@ var _ = Describe("podlease history", func() {
 
 		pod{ns, "web", "web-a", "active", s, func(p *corev1.Pod) { p.Spec.NodeName = "machine-1" }}.create(ctx)
 		Expect(podlease(ctx, "history", ns+"/web").stdout).To(And(
-			MatchRegexp(`/gone +unknown +before .* ~.* expired +unknown +~10s\n`+
+			MatchRegexp(`/gone +unknown +before .* ~.* expired +unknown +up to ~10s\n`+
 				`.*/web-a +machine-1 .* redis-quorum +yes +45s\n`+
 				`.*/web-a +machine-1 .* still active`),
 			ContainSubstring("too few Redis nodes"), ContainSubstring("may lack short terms")))
