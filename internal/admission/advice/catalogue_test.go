@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 func submatches(t *testing.T, file, pattern string) (texts []string) {
@@ -29,6 +31,14 @@ func TestEachKindHasARow(t *testing.T) {
 	for _, r := range catalogue {
 		if r.Audience == 0 || r.check == nil && !slices.Contains(kinds, string(r.kind)) {
 			t.Errorf("no user can see the kind %s: give its row an audience and a check", r.kind)
+		}
+	}
+}
+
+func TestAKindWithoutARowGetsTheRatingOfItsCheck(t *testing.T) {
+	for _, r := range catalogue {
+		if got := r.rate(podplan.Finding{Kind: "unlisted"}); got.Kind != "unlisted" || got.Rating != r.Rating {
+			t.Errorf("the check of %s gives %#v, want the kind unlisted and the rating %+v", r.kind, got, r.Rating)
 		}
 	}
 }

@@ -80,11 +80,14 @@ func (w Workload) Findings(c Cluster, audience Audience) (out []Finding) {
 	return out
 }
 
+// rate gives a finding of r's check the rating of its kind. A kind without a row gets r's rating.
 func (r row) rate(f podplan.Finding) Finding {
-	if f.Kind = cmp.Or(f.Kind, r.kind); f.Kind != r.kind {
-		r = catalogue[slices.IndexFunc(catalogue, func(other row) bool { return other.kind == f.Kind })]
+	f.Kind = cmp.Or(f.Kind, r.kind)
+	own := slices.IndexFunc(catalogue, func(other row) bool { return other.kind == f.Kind })
+	if f.Kind == r.kind || own < 0 {
+		return Finding{f, r.Rating}
 	}
-	return Finding{f, r.Rating}
+	return Finding{f, catalogue[own].Rating}
 }
 
 // found returns one finding, which gets the kind of its check's row.
