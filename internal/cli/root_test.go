@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/exec/standalone"
+	"github.com/podlease/podlease/internal/testkit/child"
 )
 
 // wrongCommandLines are wrong command lines, with parts of the message.
@@ -121,7 +122,7 @@ var wrongCommandLines = map[string]struct {
 // podlease runs one command line.
 func podlease(t *testing.T, env []string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	var out, errOut strings.Builder
+	var out, errOut child.Output // the log of exec may still write after Run
 	code = Run(t.Context(), "", append([]string{"/usr/bin/podlease"}, args...), env, &out, &errOut)
 	return code, out.String(), errOut.String()
 }

@@ -3,6 +3,8 @@ package execcmd
 import (
 	"strings"
 	"testing"
+
+	"github.com/podlease/podlease/internal/testkit/child"
 )
 
 func TestCommandLines(t *testing.T) {
@@ -29,7 +31,7 @@ func TestCommandLines(t *testing.T) {
 		"no such target": {args: []string{"exec", "probe", "shop:80"}, code: 2, says: []string{`"shop:80"`}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var stdout, stderr strings.Builder
+			var stdout, stderr child.Output // the log's goroutine may still write after Main
 			code := Main(t.Context(), "v1.2.3", tc.args, tc.env, &stdout, &stderr)
 			output := stdout.String() + stderr.String()
 			if code != tc.code || tc.code != 0 && strings.Count(output, "\n") != 1 {

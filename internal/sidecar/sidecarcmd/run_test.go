@@ -1,7 +1,6 @@
 package sidecarcmd
 
 import (
-	"bytes"
 	"io"
 	"net"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/sidecar/config"
+	"github.com/podlease/podlease/internal/testkit/child"
 )
 
 // required has the required flags.
@@ -270,7 +270,7 @@ func assertUsageError(t *testing.T, code int, stdout, stderr string) {
 
 func runWith(t *testing.T, env []string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	var out, err bytes.Buffer
+	var out, err child.Output // the log's goroutine may still write after Run
 	code = Run(t.Context(), "", args, env, &out, &err)
 	return code, out.String(), err.String()
 }
