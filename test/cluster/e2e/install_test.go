@@ -13,6 +13,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -21,7 +22,7 @@ import (
 const (
 	chart = "../../../charts/podlease"
 	// system is the namespace of the release.
-	system     = "podlease-system"
+	system     = testcluster.Namespace
 	controller = "deployment/podlease-controller"
 	redisNodes = "statefulset/podlease-redis-default"
 	sampleApp  = "ghcr.io/podlease/sample-app:dev"
@@ -44,7 +45,7 @@ func install(ctx context.Context, values ...string) {
 }
 
 func installArgs(values ...string) []string {
-	args := []string{"upgrade", "--install", "podlease", chart, "--create-namespace"}
+	args := testcluster.InstallArgs(chart)
 	for _, value := range slices.Concat(images, values) {
 		args = append(args, "--set", value)
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/podlease/podlease/internal/testkit/testcluster"
+
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
@@ -25,9 +27,7 @@ func quickValues(prefix string) map[string]string {
 
 // helmArgs returns the command that installs or upgrades a chart with quickValues.
 func helmArgs(path string, flags ...string) []string {
-	args := []string{
-		"helm", "upgrade", "--install", "podlease", path, "--namespace", system, "--create-namespace", "--wait",
-	}
+	args := append([]string{"helm"}, testcluster.InstallArgs(path, "--wait")...)
 	for name, value := range quickValues("") {
 		args = append(args, "--set", name+"="+value)
 	}

@@ -24,7 +24,7 @@ const (
 	root  = "../../.."
 	chart = root + "/charts/podlease"
 	// system and shop are the namespaces of podlease and of the workloads.
-	system, shop = "podlease-system", "shop"
+	system, shop = testcluster.Namespace, "shop"
 	// patience limits each wait. It is long, because the machine may be overloaded.
 	patience = 5 * time.Minute
 	// ttl is the default of the sidecars. A wrong second holder would start within twice that time.

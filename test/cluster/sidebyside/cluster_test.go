@@ -23,7 +23,7 @@ const (
 	appsImage = "localhost/debian-apps:1"
 	// safeNode runs the clients, DNS, the controller and the Redis nodes. No row may disturb it.
 	safeNode = "node1"
-	system   = "podlease-system"
+	system   = testcluster.Namespace
 )
 
 // testCluster is the cluster with the apps' image and podlease.
@@ -89,9 +89,8 @@ func (i installer) installPodlease() {
 	for _, archive := range archives {
 		i.run(clusterScript, "load", archive, archive)
 	}
-	i.run("helm", "upgrade", "--install", "podlease", chart, "--namespace", system, "--create-namespace",
-		"--wait", "--timeout=10m", "--values=testdata/values.yaml", "--set-string",
-		fmt.Sprintf("image.tag=%s,sidecar.image.tag=%[1]s,tool.image.tag=%[1]s,podAnnotations.version=%s", tag, version))
+	i.run("helm", testcluster.InstallArgs(chart, "--wait", "--timeout=10m", "--values=testdata/values.yaml",
+		"--set-string", testcluster.ImageTags(tag)+",podAnnotations.version="+version)...)
 	i.Eventually(i.run).WithArguments("kubectl", "get", "pods", "--namespace", system,
 		"--output=jsonpath={..deletionTimestamp}").WithTimeout(timeout).WithPolling(poll).
 		Should(BeEmpty(), "an old controller still injects Pods")
