@@ -77,13 +77,14 @@ linux:
 	@[[ $$(uname -s) == Linux ]] || { echo "the tests need Linux, not $$(uname -s): run them in a container or a VM" >&2; exit 2; }
 
 .PHONY: test
-test: linux $(GOTESTSUM) ## Run the unit tests of every program, the simulation, and the tests on real Redis
+test: linux $(GOTESTSUM) ## Run the unit tests of every program, and the tests on real Redis
 	@hack/packages redis-server:redis-server gcc:gcc python3:python3
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test all
 	@printf '\nLeft out (test/README.md has all suites):\n'; printf '  %-19s %s\n' \
 	  'make envtest' 'the core on envtest and Redis containers, and the rest of test/apiserver' \
 	  'make test-chart' 'the Helm chart' \
-	  'make faults sim' 'faults of real processes; more seeds, and mutants' \
+	  'make faults sim' 'faults of real processes; long searches, and mutants' \
+	  'make test-load' 'the library with 100 000 locks' \
 	  'make test-upgrade' 'the releases beside this code' \
 	  'make test-interop' 'other Redlock clients and languages' \
 	  'make e2e' 'a real cluster (needs root)' \
@@ -107,10 +108,15 @@ test-integration: linux $(GOTESTSUM) ## Run the tests on real Redis
 	@hack/packages redis-server:redis-server gcc:gcc python3:python3
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test integration
 
+.PHONY: test-load
+test-load: linux $(GOTESTSUM) ## Test the library with 10 000 goroutines and 100 000 locks, on real Redis
+	@hack/packages redis-server:redis-server
+	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test load
+
 .PHONY: test-interop
 test-interop: $(GOTESTSUM) ## Run the tests with other software: containers, other clients, PostgreSQL, other languages
 	@hack/packages redis-server:redis-server gcc:gcc psql:postgresql \
-	  python3:python3 node:nodejs java:default-jdk-headless
+	  python3:python3 node:nodejs npm:npm java:default-jdk-headless
 	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test interop
 
 .PHONY: test-servers
@@ -148,10 +154,12 @@ test-image: $(GOTESTSUM) ## Test the program that writes the images
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test image
 
 .PHONY: sim
-sim: ## Simulate the lock and whole Pods from fixed seeds, explore small systems, and break each rule on purpose
-	go test -count 1 -timeout 20m ./pkg/redlock -run 'TestSimulation|TestOtherWorlds|TestExploration|TestMutants' -v \
+sim: ## Simulate the lock, whole Pods and rollouts from fixed seeds, explore small systems, and break each rule on purpose
+	go test -count 1 -timeout 20m ./pkg/redlock -v \
+	  -run 'Test(Simulation|OtherWorlds|Exploration|SeedsReplay|FencingTokensGrowWhileCountersExpire|Mutants)' \
 	  -args -sim.seeds=2000 -explore.size=1 -mutants
 	go test -count 1 -timeout 20m ./test/podsim -v -args -sim.seeds=500 -mutants
+	go test -count 1 -timeout 20m ./internal/controller/roles -args -seeds=200
 
 .PHONY: sim-long
 sim-long: ## Simulate the lock and whole Pods from new seeds for SIMFOR (1h); a failed seed prints how to replay it

@@ -14,7 +14,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("sim.first", 1, "the first seed")
-	seedCount = flag.Uint64("sim.seeds", 30, "how many seeds to run")
+	seedCount = flag.Uint64("sim.seeds", 5, "how many seeds to run")
 	runFor    = flag.Duration("sim.for", 0, "run seeds for this time instead")
 	oneSeed   = flag.Uint64("sim.seed", 0, "run only this seed, and print its events")
 	failures  = flag.Int("sim.failures", 1, "stop after this many failed seeds")

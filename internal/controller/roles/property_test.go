@@ -13,7 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/admission/injection"
 )
 
-var seeds = flag.Uint64("seeds", 200, "how many rollouts TestRolloutsEndAsInKubernetesAlone tries")
+var seeds = flag.Uint64("seeds", 5, "how many random rollouts each test tries; make sim tries more")
 
 var modelSettings = injection.Settings{
 	Image: "podlease-sidecar:v1", ToolImage: "podlease-exec:v1", Version: "v1",
