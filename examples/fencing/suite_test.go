@@ -2,11 +2,11 @@ package recipes
 
 import (
 	"database/sql"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
@@ -28,10 +28,7 @@ var _ = BeforeSuite(func(ctx SpecContext) {
 	SetDefaultEventuallyTimeout(behaviour.Timeout)
 	SetDefaultEventuallyPollingInterval(5 * time.Millisecond)
 	if _, err := postgresPrograms(); err != nil {
-		if os.Getenv("CI") != "" {
-			Fail(err.Error())
-		}
-		Skip(err.Error())
+		need.Skip(GinkgoTB(), err.Error())
 	}
 	db = startPostgres(ctx)
 	for _, schema := range []string{RowSchema, FenceSchema, TermSchema} {

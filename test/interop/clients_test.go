@@ -17,6 +17,7 @@ import (
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
@@ -153,9 +154,7 @@ func newNodeRedlock(ctx context.Context, servers []*redistest.Server) redlockCli
 
 func installNodeRedlock(ctx context.Context) {
 	GinkgoHelper()
-	if _, err := exec.LookPath("npm"); err != nil {
-		Skip("npm is not installed")
-	}
+	need.Program(GinkgoTB(), "npm", "npm")
 	if _, err := os.Stat(filepath.Join("node-redlock", "node_modules")); err == nil {
 		return
 	}

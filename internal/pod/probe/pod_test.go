@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/probe"
+	"github.com/podlease/podlease/internal/testkit/need"
 )
 
 func TestLocalTargets(t *testing.T) {
@@ -38,7 +39,7 @@ func listenAt(t *testing.T, address string, status int) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", address)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		t.Skip("this system has only one loopback address")
+		need.Skip(t, "this system has only one loopback address")
 	}
 	if err != nil {
 		t.Fatal(err)

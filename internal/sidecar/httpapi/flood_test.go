@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
+	"github.com/podlease/podlease/internal/testkit/need"
 )
 
 // flood is how many connections the test opens. Each is a file on both sides.
@@ -32,7 +33,7 @@ func remoteAddress(t *testing.T) string {
 			return n.IP.String()
 		}
 	}
-	t.Skip("this machine has only loopback addresses")
+	need.Skip(t, "this machine has only loopback addresses")
 	return ""
 }
 

@@ -1,19 +1,16 @@
 package rediscontainer_test
 
 import (
-	"os"
 	"testing"
 	"time"
 
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/test/interop/rediscontainer"
 )
 
 func TestContainerBehavesLikeAProcess(t *testing.T) {
 	if err := rediscontainer.Available(t.Context()); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
+		need.Skip(t, err.Error())
 	}
 	s := rediscontainer.Start(t)
 	addr := s.Addr()

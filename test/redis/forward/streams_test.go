@@ -14,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/forwarder/relay"
 	"github.com/podlease/podlease/internal/testkit/forwardtest"
+	"github.com/podlease/podlease/internal/testkit/need"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -148,7 +149,7 @@ var _ = Describe("A connection", func() {
 	It("works over IPv6", func() {
 		ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv6loopback})
 		if err != nil {
-			Skip("this machine has no IPv6: " + err.Error())
+			need.Skip(GinkgoTB(), "this machine has no IPv6: "+err.Error())
 		}
 		Expect(ln.Close()).To(Succeed())
 		active := workload.Start("::1", "active")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -33,7 +34,7 @@ var _ = Describe("The app's readiness probe", func() {
 	It("passes with a Host header, a slow reply, and an app that listens on the Pod's IP", func(ctx SpecContext) {
 		ln, err := net.Listen("tcp", "127.0.0.2:0")
 		if err != nil {
-			Skip("this system has only one loopback address")
+			need.Skip(GinkgoTB(), "this system has only one loopback address")
 		}
 		app := http.NewServeMux()
 		app.HandleFunc("shop.example/", func(http.ResponseWriter, *http.Request) { time.Sleep(1500 * time.Millisecond) })
@@ -46,6 +47,7 @@ var _ = Describe("The app's readiness probe", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("moves the role to a ready standby without an API server", func(ctx SpecContext) {
+		// An unready candidate contends half a TTL late, so these specs need a short one.
 		redis := nodes(3)
 		flag, sick := rankedApp()
 		holder := sidecar("holder", redis, flag, "--ttl=3s")
