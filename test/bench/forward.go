@@ -66,6 +66,7 @@ func startForwarders(r *resources, set settings, most int) (direct, active, stan
 	w := &forwardtest.Workload{
 		TB: r, Sidecar: sidecartest.Program(set.sidecar), Forwarder: sidecartest.Program(set.forwarder),
 		Redis: redistest.URLs(r.servers(3)), Port: forwardtest.NewPort(r, "tcp"),
+		SidecarArgs:   []string{sidecartest.ProductTimes},
 		ForwarderArgs: []string{"--max-connections=" + strconv.Itoa(most)},
 	}
 	a, b := w.Start("127.0.0.1", "active"), w.Start("127.0.0.2", "held-by-other")

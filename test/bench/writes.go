@@ -89,7 +89,7 @@ func startPod(
 	sidecartest.Program(set.sidecar).Start(r, sidecartest.Options{
 		Name: name, Lock: "writes", Redis: redistest.URLs(servers),
 		Args: []string{
-			"--publish=kubernetes", "--service-account-dir=" + credentials,
+			sidecartest.ProductTimes, "--publish=kubernetes", "--service-account-dir=" + credentials,
 			"--pod-namespace=" + pod.Namespace, "--pod-name=" + name, "--pod-uid=" + string(pod.UID),
 		},
 		Env: []string{"KUBERNETES_SERVICE_HOST=" + host, "KUBERNETES_SERVICE_PORT=" + port},

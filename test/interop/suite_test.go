@@ -4,11 +4,11 @@
 package interop_test
 
 import (
-	"os"
 	"testing"
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/test/interop/rediscontainer"
@@ -30,25 +30,15 @@ var _ = BeforeSuite(func() {
 	program = sidecartest.Build(GinkgoTB())
 })
 
-// skipOrFail skips a spec if something is missing on a developer's machine. In CI it fails the
-// spec.
-func skipOrFail(reason string) {
-	GinkgoHelper()
-	if os.Getenv("CI") != "" {
-		Fail(reason)
-	}
-	Skip(reason)
-}
-
 var _ = Describe("Three candidates on three Redis containers", Ordered, func() {
 	BeforeAll(func(ctx SpecContext) {
 		if err := rediscontainer.Available(ctx); err != nil {
-			skipOrFail(err.Error())
+			need.Skip(GinkgoTB(), err.Error())
 		}
 	})
 
 	behaviour.Election(
 		func() sidecartest.Program { return program },
 		func(n int) []*redistest.Server { return rediscontainer.Cluster(GinkgoTB(), n) },
-		false)
+		3*time.Second, false)
 })

@@ -73,7 +73,7 @@ func mixedPod(
 	ctx context.Context, name string, ofSidecar, ofExec *version, nodes []*redistest.Server, journal exectest.Journal,
 ) *sidecartest.Sidecar {
 	sidecar := ofSidecar.program(ctx, "podlease-sidecar").Start(GinkgoTB(), sidecartest.Options{
-		Name: name, Lock: "orders", Redis: redistest.URLs(nodes),
+		Name: name, Lock: "orders", Redis: redistest.URLs(nodes), Args: []string{sidecartest.ProductTimes},
 	})
 	args := slices.Concat([]string{"exec"}, following(sidecar), []string{
 		"--", "/bin/sh", "-c", `while echo $PODLEASE_FENCING_TOKEN >>"$0"; do sleep 0.02; done`, string(journal),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/forwardtest"
 	"github.com/podlease/podlease/internal/testkit/redistest"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -23,7 +24,8 @@ func specOfForwarders(old, now *version) {
 		start := func(ctx context.Context, v *version, ip, state string, args ...string) *forwardtest.Pod {
 			w := &forwardtest.Workload{
 				TB: GinkgoTB(), Sidecar: v.program(ctx, "podlease-sidecar"), Forwarder: v.program(ctx, "podlease-forwarder"),
-				Redis: nodes, Port: port, SidecarArgs: append(args, "--node-timeout=1s", "--stop-budget=1s"),
+				Redis: nodes, Port: port,
+				SidecarArgs:   append(args, sidecartest.ProductTimes, "--node-timeout=1s", "--stop-budget=1s"),
 				ForwarderArgs: []string{"--max-wait=6s"},
 			}
 			pod := w.Start(ip, state)

@@ -116,7 +116,8 @@ func repeatRuns(ctx context.Context, first, second *version) {
 	nodes, journal := redistest.Cluster(GinkgoTB(), 3), filepath.Join(GinkgoT().TempDir(), "journal")
 	run := func(v *version, id string) {
 		sidecar := v.program(ctx, "podlease-sidecar").Start(GinkgoTB(), sidecartest.Options{
-			Name: "job", Lock: "report", Redis: redistest.URLs(nodes), Args: []string{"--run-id=" + id, "--require-command"},
+			Name: "job", Lock: "report", Redis: redistest.URLs(nodes),
+			Args: []string{sidecartest.ProductTimes, "--run-id=" + id, "--require-command"},
 		})
 		v.exec(ctx, "echo "+id+" >>"+journal, following(sidecar)...)
 		sidecar.Terminate()

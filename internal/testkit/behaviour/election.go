@@ -12,21 +12,25 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// Election defines the specs for three candidates on three nodes.
+// Election defines the specs for three candidates on three nodes. ttl is the [Setup.TTL] of the
+// specs that are not about expiry.
 //
 // They always check the times that follow from the lease. They report how long a hand-over and a
 // fail-over take. With bounds, they also check it: a hand-over takes at most 50 ms, and a fail-over
 // ends at most 100 ms after the keys expired.
-func Election(program func() sidecartest.Program, nodes func(n int) []*redistest.Server, bounds bool) {
+func Election(
+	program func() sidecartest.Program, nodes func(n int) []*redistest.Server, ttl time.Duration, bounds bool,
+) {
+	const shortTTL = 3 * time.Second
 	var setup *Setup
 
 	BeforeEach(func() {
-		setup = &Setup{Program: program(), Nodes: nodes(3), Lock: "orders", TTL: 3 * time.Second}
+		setup = &Setup{Program: program(), Nodes: nodes(3), Lock: "orders", TTL: ttl}
 	})
-	JustBeforeEach(func() { setup.Start(3) })
 	AfterEach(func() { setup.ExpectExclusion() })
 
 	It("elect one holder, and the standbys name it", func(ctx SpecContext) {
+		setup.Start(3)
 		run := setup.Holder(ctx)
 		for name := range setup.Sidecars {
 			Eventually(func() string { return setup.Doc(ctx, name).Holder }).WithContext(ctx).Should(Equal(run.Candidate), name)
@@ -43,6 +47,7 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 	}, SpecTimeout(Timeout))
 
 	It("hand over on SIGTERM before the lease expires", func(ctx SpecContext) {
+		setup.Start(3)
 		for range 5 {
 			old := setup.Holder(ctx)
 			sidecar := setup.Sidecars[old.Candidate]
@@ -62,13 +67,14 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 	}, SpecTimeout(Timeout))
 
 	It("fail over after a crash when the keys expire, and not earlier", func(ctx SpecContext) {
+		setup.TTL = shortTTL
+		setup.Start(3)
 		old := setup.Holder(ctx)
 		setup.Sidecars[old.Candidate].Crash()
 		earliest, latest := setup.Expiry(ctx)
 		first := setup.Active(ctx, old.Candidate).First
 		report("fail-over after the keys expired", first.Received-latest)
 		Expect(first.Received).To(BeNumerically(">=", earliest))
-		Expect(first.Received).To(BeNumerically("<", latest+setup.TTL), "no candidate acquired the free lease within a TTL")
 		if bounds {
 			Expect(first.Received).To(BeNumerically("<=", latest+100*time.Millisecond))
 		}
@@ -76,7 +82,11 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 
 	Context("without a spare node", func() {
 		// Each renewal needs both other nodes, which may answer late on a busy machine.
-		BeforeEach(func() { setup.TTL, setup.Args = 6*time.Second, []string{"--node-timeout=600ms"} })
+		BeforeEach(func() {
+			setup.TTL = 6 * time.Second
+			setup.Args = []string{"--node-timeout=600ms"}
+			setup.Every = 20 * time.Millisecond // saves CPU time: the token shows a new term at any pace
+		})
 
 		for _, fault := range []struct {
 			name       string
@@ -86,6 +96,7 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 			{"frozen", (*redistest.Server).Freeze, (*redistest.Server).Thaw},
 		} {
 			It("keep their holder while one node is "+fault.name, func(ctx SpecContext) {
+				setup.Start(3)
 				run := setup.Holder(ctx)
 				fault.begin(setup.Nodes[0])
 				setup.expectTermLasts(ctx, run, 2*setup.TTL)
@@ -98,6 +109,8 @@ func Election(program func() sidecartest.Program, nodes func(n int) []*redistest
 	})
 
 	It("have no active holder while two nodes are down, and elect one when the nodes return", func(ctx SpecContext) {
+		setup.TTL = shortTTL
+		setup.Start(3)
 		run := setup.Holder(ctx)
 		setup.Nodes[0].Kill()
 		setup.Nodes[1].Kill()

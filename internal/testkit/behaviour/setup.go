@@ -35,7 +35,8 @@ type Setup struct {
 	Program sidecartest.Program
 	Nodes   []*redistest.Server
 	Lock    string
-	TTL     time.Duration
+	// TTL is for specs about expiry. With 0, the lease outlasts the spec.
+	TTL time.Duration
 	// Args and Env are the extra flags and the environment of every candidate.
 	Args, Env []string
 	// Linked puts a link between each candidate and each node, so that a test can disconnect them.
@@ -77,9 +78,13 @@ func (s *Setup) add(kind string, args ...string) *sidecartest.Sidecar {
 	GinkgoHelper()
 	s.started++
 	name := fmt.Sprintf("%s-%d", kind, s.started)
+	var ttl []string
+	if s.TTL != 0 {
+		ttl = []string{"--ttl=" + s.TTL.String()}
+	}
 	sidecar := s.Program.Start(GinkgoTB(), sidecartest.Options{
 		Name: name, Lock: s.Lock, Redis: s.nodesFor(name), Env: s.Env,
-		Args: slices.Concat([]string{"--ttl=" + s.TTL.String()}, s.Args, args),
+		Args: slices.Concat(ttl, s.Args, args),
 	})
 	s.Sidecars[name] = sidecar
 	s.Recorder.Watch(name, sidecar.Addr)
@@ -190,7 +195,7 @@ func (s *Setup) Expiry(ctx context.Context) (earliest, latest time.Duration) {
 }
 
 // ActiveUntil returns the latest instant at which a candidate may be active if it sent its last
-// successful renewal before sent.
+// successful renewal before sent. The Setup must have a TTL.
 func (s *Setup) ActiveUntil(sent time.Duration) time.Duration {
 	return sent + s.TTL - s.TTL/100 - s.TTL/4
 }

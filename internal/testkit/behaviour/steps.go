@@ -23,6 +23,25 @@ func ExpectActive(ctx context.Context, sidecar *sidecartest.Sidecar) {
 	}).WithContext(ctx).Should(Succeed())
 }
 
+// ExpectRenewal waits until a holder extends its key on each server. A long lease stays valid
+// without renewals, so an active holder does not prove that they work.
+func ExpectRenewal(ctx context.Context, servers []*redistest.Server, key string) {
+	GinkgoHelper()
+	previous := map[*redistest.Server]time.Duration{}
+	renewed := map[string]bool{}
+	Eventually(func(g Gomega) {
+		for _, server := range servers {
+			left, err := server.Client().PTTL(ctx, key).Result()
+			g.Expect(err).NotTo(HaveOccurred())
+			if previous[server] > 0 && left > previous[server] {
+				renewed[server.Addr()] = true
+			}
+			previous[server] = left
+		}
+		g.Expect(renewed).To(HaveLen(len(servers)), "servers with a renewal of %s", key)
+	}).WithContext(ctx).WithTimeout(Timeout).WithPolling(50 * time.Millisecond).Should(Succeed())
+}
+
 // NewLocker returns a Locker on the given servers that runs in the test's process. The spec closes
 // it.
 func NewLocker(servers []*redistest.Server, nodeTimeout time.Duration, opt redlock.Options) *redlock.Locker {

@@ -39,7 +39,8 @@ type Options struct {
 	Redis []string
 	// Addr and Control are the addresses to listen on. Empty means a free port on loopback.
 	Addr, Control string
-	// Args are extra flags. They override the flags that Start sets.
+	// Args are extra flags. They override the flags that Start sets. Without a --ttl=, the lease
+	// outlasts the spec: see [WithDefaultLease].
 	Args []string
 	Env  []string
 	// Stderr gets the log. If it is nil, Output has the log.
@@ -55,7 +56,7 @@ func (p Program) Start(tb TB, opt Options) *Sidecar {
 		"--lock=" + opt.Lock, "--redis=" + strings.Join(opt.Redis, ","), "--identity=" + opt.Name,
 		"--listen=" + s.Addr, "--control-listen=" + s.Control,
 		"--publish=none", "--quarantine=0s", "--native-sidecar",
-	}, opt.Args...)
+	}, WithDefaultLease(opt.Args...)...)
 	cmd := exec.CommandContext(context.Background(), string(p), args...)
 	cmd.Env, cmd.Stderr = Environment(opt.Env...), opt.Stderr
 	process, err := child.Start(cmd)

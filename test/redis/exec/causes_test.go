@@ -44,9 +44,10 @@ var _ = Describe("The end of a term", func() {
 		first *sidecartest.Sidecar
 		app   *command
 	)
-	run := func(ctx context.Context, script string) {
+	const expires = "--ttl=5s"
+	run := func(ctx context.Context, script string, flags ...string) {
 		redis = nodes(1)
-		first = sidecar("first", redis, "--require-command", "--ttl=5s")
+		first = sidecar("first", redis, append(flags, "--require-command")...)
 		app = newLockDir().start("app", script, follow(first)...)
 		app.expectReady(ctx)
 	}
@@ -62,7 +63,11 @@ var _ = Describe("The end of a term", func() {
 
 	DescribeTable("has one cause in the event, both logs, the counter and the history",
 		func(ctx SpecContext, end func(context.Context), why cause.Cause, level string, lost bool) {
-			run(ctx, sleeps)
+			if lost {
+				run(ctx, sleeps, expires)
+			} else {
+				run(ctx, sleeps)
+			}
 			end(ctx)
 			Eventually(ctx, app.Output).Should(exitLine(level, lost, why))
 			Eventually(ctx, first.Output).
@@ -91,7 +96,7 @@ var _ = Describe("The end of a term", func() {
 	)
 
 	It("is the sidecar's failure in the app's log, and a freeze in that of the sidecar", func(ctx SpecContext) {
-		run(ctx, sleeps)
+		run(ctx, sleeps, expires)
 		Expect(first.Freeze()).To(Succeed())
 		Eventually(ctx, app.Output).Should(exitLine("warning", true, cause.SidecarFailed))
 		behaviour.ExpectActive(ctx, sidecar("second", redis))
@@ -107,10 +112,10 @@ var _ = Describe("The end of a term", func() {
 	})
 
 	DescribeTable("appears in the history and the counter of a standby", func(
-		ctx SpecContext, end func(context.Context), want string, expired float64,
+		ctx SpecContext, end func(context.Context), want string, expired float64, flags ...string,
 	) {
-		run(ctx, sleeps)
-		second := sidecar("second", redis, "--ttl=5s")
+		run(ctx, sleeps, flags...)
+		second := sidecar("second", redis, flags...)
 		Eventually(ctx, termsOf(second)).Should(HaveExactElements("first: "))
 		Eventually(ctx, func() []string { return redis[0].Client().PubSubChannels(ctx, "*").Val() }).ShouldNot(BeEmpty())
 		end(ctx)
@@ -118,14 +123,14 @@ var _ = Describe("The end of a term", func() {
 		Expect(expiredTerms(ctx, second)).To(Equal(expired))
 	},
 		Entry("as released", post("/v1/step-down"), "first: released", 0.0),
-		Entry("as expired", func(context.Context) { first.Crash() }, "first: expired", 1.0),
+		Entry("as expired", func(context.Context) { first.Crash() }, "first: expired", 1.0, expires),
 	)
 
 	It("is no expiry for a Pod whose app starts only after the release", func(ctx SpecContext) {
 		redis = nodes(1)
-		first = sidecar("first", redis, "--require-command", "--ttl=60s")
+		first = sidecar("first", redis, "--require-command")
 		newLockDir().start("app", sleeps, follow(first)...).expectReady(ctx)
-		second := sidecar("second", redis, "--require-command", "--ttl=60s")
+		second := sidecar("second", redis, "--require-command")
 		Eventually(ctx, termsOf(second)).Should(HaveExactElements("first: "))
 		post("/v1/pause")(ctx)
 		Eventually(ctx, first.Output).Should(ContainSubstring("LeaderReleased"))

@@ -54,13 +54,15 @@ func (p *twoPods) expectHandOver(ctx context.Context) {
 	expectNoOverlap(p.next)
 }
 
-// withoutQuorum freezes two of three nodes while f runs. f gets the time after which no renewal can
-// reach a quorum.
-func withoutQuorum(nodes []*redistest.Server, f func(frozen time.Time)) {
+// expectEndWithoutQuorum freezes two of three nodes until the command has ended. It must stop
+// working before its shortLease expires.
+func (c *command) expectEndWithoutQuorum(ctx context.Context, nodes []*redistest.Server) {
+	GinkgoHelper()
 	for _, n := range nodes[:2] {
 		n.Freeze()
 	}
-	f(time.Now())
+	expired := time.Now().Add(ttl) // no later renewal can reach a quorum
+	Expect(c.lastWork(ctx)).To(BeTemporally("<", expired), "the command worked after the lease expired")
 	for _, n := range nodes[:2] {
 		n.Thaw()
 	}
@@ -80,16 +82,19 @@ var _ = It("This suite notices two commands that work at once", func(ctx SpecCon
 }, SpecTimeout(behaviour.Timeout))
 
 var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
-	for name, fault := range map[string]func(context.Context, *twoPods){
-		"steps down":   func(ctx context.Context, p *twoPods) { stepDown(ctx, p.first) },
-		"gets SIGTERM": func(_ context.Context, p *twoPods) { p.first.Terminate() },
-		"is killed":    func(_ context.Context, p *twoPods) { p.first.Crash() },
-		"is frozen":    func(_ context.Context, p *twoPods) { Expect(p.first.Freeze()).To(Succeed()) },
+	for name, fault := range map[string]struct {
+		flag  string
+		begin func(context.Context, *twoPods)
+	}{
+		"steps down":   {shortBudget, func(ctx context.Context, p *twoPods) { stepDown(ctx, p.first) }},
+		"gets SIGTERM": {shortBudget, func(_ context.Context, p *twoPods) { p.first.Terminate() }},
+		"is killed":    {shortLease, func(_ context.Context, p *twoPods) { p.first.Crash() }},
+		"is frozen":    {shortLease, func(_ context.Context, p *twoPods) { Expect(p.first.Freeze()).To(Succeed()) }},
 	} {
 		It("is killed with all its processes before another candidate is active, when the sidecar "+name,
 			func(ctx SpecContext) {
-				p := startTwoPods(ctx)
-				fault(ctx, p)
+				p := startTwoPods(ctx, fault.flag)
+				fault.begin(ctx, p)
 				p.expectHandOver(ctx)
 			}, SpecTimeout(behaviour.Timeout))
 	}
@@ -101,17 +106,15 @@ var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("is killed with all its processes before the lease expires, when there is no quorum", func(ctx SpecContext) {
-		p := startTwoPods(ctx)
-		withoutQuorum(p.nodes, func(frozen time.Time) {
-			Expect(p.old.lastWork(ctx)).To(BeTemporally("<", frozen.Add(ttl)), "the command worked after the lease expired")
-		})
+		p := startTwoPods(ctx, shortLease)
+		p.old.expectEndWithoutQuorum(ctx, p.nodes)
 		Eventually(func() int { return len(p.old.tokens()) + len(p.next.tokens()) }).WithContext(ctx).
 			Should(Equal(2), "no command started after the nodes returned")
 		expectNoOverlap(p.old, p.next)
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("is killed before another candidate is active, when podlease exec is frozen too", func(ctx SpecContext) {
-		p := startTwoPods(ctx)
+		p := startTwoPods(ctx, shortLease)
 		Expect(p.old.Freeze()).To(Succeed())
 		p.first.Crash()
 		p.expectHandOver(ctx)
@@ -124,7 +127,7 @@ var _ = Describe("A command that ignores SIGTERM, beside a sidecar", func() {
 var _ = Describe("A command beside a sidecar", func() {
 	// No machine is so slow that a prompt hand-over takes this long.
 	const longBudget = 30 * time.Second
-	longTimes := []string{"--ttl=2m", "--stop-budget=" + longBudget.String()}
+	longTimes := []string{"--stop-budget=" + longBudget.String()}
 
 	It("hands over before the stop budget ends if it stops at once", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(3)
@@ -194,7 +197,7 @@ var _ = Describe("A command beside a sidecar", func() {
 			g.Expect(doc.Reason).To(ContainSubstring("no podlease exec is connected"))
 		}).WithContext(ctx).WithTimeout(ttl / 2).Should(Succeed())
 
-		healthy := sidecar("healthy", redis, "--require-command")
+		healthy := sidecar("healthy", redis, "--require-command", shortLease)
 		c := dir.start("old", sleeps, follow(healthy)...)
 		c.expectReady(ctx)
 		next := sidecar("next", redis, "--require-command")
@@ -215,13 +218,12 @@ var _ = Describe("A command beside a sidecar", func() {
 
 	It("starts when the sidecar starts later", func(ctx SpecContext) {
 		redis := nodes(1)
-		s := sidecar("only", redis)
+		s := sidecar("only", nodes(1)) // on another node, because its lease outlasts the crash
 		s.Crash()
 		c := newLockDir().start("old", ignoresSIGTERM, follow(s)...)
 		Eventually(c.Output).WithContext(ctx).Should(ContainSubstring("no reply from the sidecar"))
 		sidecarProgram.Start(GinkgoTB(), sidecartest.Options{
 			Name: "only", Lock: "orders", Redis: redistest.URLs(redis), Addr: s.Addr, Control: s.Control,
-			Args: []string{"--ttl=" + ttl.String()},
 		})
 		c.expectReady(ctx)
 	}, SpecTimeout(behaviour.Timeout))
@@ -230,7 +232,7 @@ var _ = Describe("A command beside a sidecar", func() {
 var _ = Describe("A command with its own lease", func() {
 	It("runs in one of two candidates, and in the other one after the first is killed", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(3)
-		old := dir.start("old", sleeps, contend("old", redis)...)
+		old := dir.start("old", sleeps, contend("old", redis, shortLease)...)
 		old.expectReady(ctx)
 		next := dir.start("next", sleeps, contend("next", redis)...)
 		Eventually(next.Output).WithContext(ctx).Should(ContainSubstring("held by old"))
@@ -245,7 +247,7 @@ var _ = Describe("A command with its own lease", func() {
 	It("keeps the lease until it ends, also if that takes longer than a TTL after SIGTERM", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(3)
 		slow := `trap "sleep 4; echo done >>\"$LOG\"; exit 5" TERM; echo ready >>"$LOG"; while :; do sleep 0.05; done`
-		old := dir.start("old", lockFiles+slow, contend("old", redis)...)
+		old := dir.start("old", lockFiles+slow, contend("old", redis, shortLease)...)
 		old.expectReady(ctx)
 		next := dir.start("next", lockFiles+`echo ready >>"$LOG"`, contend("next", redis)...)
 		Eventually(next.Output).WithContext(ctx).Should(ContainSubstring("held by old"))
@@ -258,11 +260,9 @@ var _ = Describe("A command with its own lease", func() {
 
 	It("is killed before the lease expires when there is no quorum, and starts again", func(ctx SpecContext) {
 		redis := nodes(3)
-		c := newLockDir().start("old", ignoresSIGTERM, contend("old", redis)...)
+		c := newLockDir().start("old", ignoresSIGTERM, contend("old", redis, shortLease)...)
 		c.expectReady(ctx)
-		withoutQuorum(redis, func(frozen time.Time) {
-			Expect(c.lastWork(ctx)).To(BeTemporally("<", frozen.Add(ttl)), "the command worked after the lease expired")
-		})
+		c.expectEndWithoutQuorum(ctx, redis)
 		Eventually(c.tokens).WithContext(ctx).Should(HaveLen(2))
 		Expect(c.tokens()[1]).To(BeNumerically(">", c.tokens()[0]))
 	}, SpecTimeout(behaviour.Timeout))
@@ -270,7 +270,7 @@ var _ = Describe("A command with its own lease", func() {
 	It("is killed when the lease is lost with --on-loss=exit, and podlease exec ends with code 42",
 		func(ctx SpecContext) {
 			redis := nodes(1)
-			c := newLockDir().start("old", ignoresSIGTERM, append(contend("old", redis), "--on-loss=exit")...)
+			c := newLockDir().start("old", ignoresSIGTERM, contend("old", redis, shortLease, "--on-loss=exit")...)
 			c.expectReady(ctx)
 			redis[0].Freeze()
 			c.expectExitCode(ctx, 42)

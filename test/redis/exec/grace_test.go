@@ -47,7 +47,7 @@ func (c *command) finish() {
 var _ = Describe("A command after a planned end", func() {
 	It("finishes for longer than the TTL, and its worker gets SIGTERM only after it", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(1)
-		s := sidecar("first", redis, "--grace-period=1h", "--require-command")
+		s := sidecar("first", redis, "--grace-period=1h", "--require-command", shortLease)
 		inside := newContainer(ctx)
 		old := dir.startIn(inside, "old", pool, follow(s)...)
 		old.expectPool(ctx)
@@ -66,7 +66,7 @@ var _ = Describe("A command after a planned end", func() {
 
 	It("is killed at the end of the grace period, and its worker gets SIGTERM before", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(1)
-		s := sidecar("first", redis, "--grace-period=3s", "--ttl=10s")
+		s := sidecar("first", redis, "--grace-period=3s")
 		old := dir.start("old", pool, append(follow(s), "--stop-signal=QUIT")...)
 		old.expectPool(ctx)
 		began := time.Now()
@@ -81,7 +81,7 @@ var _ = Describe("A command after a planned end", func() {
 		network := link.Start(GinkgoTB(), redis[0].Addr())
 		s := sidecarProgram.Start(GinkgoTB(), sidecartest.Options{
 			Name: "first", Lock: "orders", Redis: []string{network.Addr()},
-			Args: []string{"--ttl=" + ttl.String(), "--native-sidecar=false", "--grace-period=1h"},
+			Args: []string{shortLease, "--native-sidecar=false", "--grace-period=1h"},
 		})
 		old := dir.start("old", pool, follow(s)...)
 		old.expectPool(ctx)
@@ -97,7 +97,7 @@ var _ = Describe("With a hand-written drain hook, the image's own stop signal", 
 	inPod := []string{"env", "KUBERNETES_SERVICE_HOST=127.0.0.1"}
 
 	DescribeTable("ends podlease exec together with its command", func(ctx SpecContext, hookFirst bool, want []string) {
-		s := sidecar("only", nodes(1), "--grace-period=1h", "--ttl=30s")
+		s := sidecar("only", nodes(1), "--grace-period=1h")
 		c := newLockDir().startIn(inPod, "job", pool, follow(s)...)
 		c.expectPool(ctx)
 		steps := []func(){

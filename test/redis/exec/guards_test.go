@@ -87,7 +87,7 @@ var _ = Describe("A command under a valid lease", func() {
 		dir := newLockDir()
 		shell := slowShell(dir)
 		c := dir.startIn([]string{"bash", "-c", `exec "${@/#\/bin\/sh/$0}"`, shell.Name()}, "job",
-			lockFiles+"sleep 1; exit 7", append(contend("me", nodes(1)), "--on-loss=exit")...)
+			lockFiles+"sleep 1; exit 7", contend("me", nodes(1), shortLease, "--on-loss=exit")...)
 		Eventually(c.Output).WithContext(ctx).Should(ContainSubstring("starting the command"))
 		Consistently(c.readLog).WithContext(ctx).WithTimeout(ttl + 4*time.Second).Should(BeEmpty())
 		Expect(shell.Close()).To(Succeed())
@@ -101,7 +101,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 			needRoot()
 		}
 		dir, redis := newLockDir(), nodes(1)
-		old := dir.startIn([]string{"setsid"}, "old", script, contend("old", redis)...)
+		old := dir.startIn([]string{"setsid"}, "old", script, contend("old", redis, shortLease)...)
 		old.expectReady(ctx)
 		Expect(syscall.Kill(-old.PID(), sig)).To(Succeed()) // to the whole job, as from a shell
 		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
@@ -112,7 +112,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 	)
 
 	DescribeTable("in a step-down", func(ctx SpecContext, fault func(old *command) error) {
-		p := startTwoPods(ctx)
+		p := startTwoPods(ctx, shortLease)
 		Expect(fault(p.old)).To(Succeed())
 		stepDown(ctx, p.first)
 		p.expectHandOver(ctx)
@@ -123,7 +123,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 	)
 
 	It("when a debugger holds the keeper, and the sidecar is killed", func(ctx SpecContext) {
-		p := startTwoPods(ctx)
+		p := startTwoPods(ctx, shortLease)
 		debug(p.old.keeper())
 		p.first.Crash()
 		p.expectHandOver(ctx)
@@ -138,7 +138,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("when both guards get no CPU for longer than the stop budget in a step-down", func(ctx SpecContext) {
-		p := startTwoPods(ctx)
+		p := startTwoPods(ctx, shortBudget)
 		Expect(p.old.Freeze()).To(Succeed())
 		Expect(syscall.Kill(p.old.keeper(), syscall.SIGSTOP)).To(Succeed())
 		stepDown(ctx, p.first)
@@ -151,7 +151,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 		dir, redis := newLockDir(), nodes(1)
 		container := unshare(ctx, "--pid", "--fork", "--kill-child", "--mount-proc")
 		old := dir.startIn(append([]string{"setsid"}, container...), "old", ignoresSIGTERM,
-			follow(sidecar("first", redis, "--require-command"))...)
+			follow(sidecar("first", redis, "--require-command", shortLease))...)
 		old.expectReady(ctx)
 		Expect(syscall.Kill(-old.PID(), syscall.SIGSTOP)).To(Succeed())
 		dir.start("next", sleeps, contend("next", redis)...).expectReady(ctx)
@@ -160,7 +160,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 	It("when podlease exec may not kill it, which the log says", func(ctx SpecContext) {
 		needRoot()
 		dir, redis := newLockDir(), nodes(1)
-		first := sidecar("first", redis)
+		first := sidecar("first", redis, shortBudget)
 		old := dir.startIn([]string{"setpriv", "--bounding-set=-kill"}, "old", givesUpRoot, follow(first)...)
 		old.expectReady(ctx)
 		next := dir.start("next", sleeps, contend("next", redis)...)
@@ -179,7 +179,7 @@ var _ = Describe("A frozen podlease exec", func() {
 		dir, redis := newLockDir(), nodes(1)
 		old := dir.start("old", sleeps, contend("old", redis)...)
 		old.expectReady(ctx)
-		standby := sidecar("standby", redis, "--require-command")
+		standby := sidecar("standby", redis, "--require-command", shortLease)
 		frozen := dir.start("frozen", sleeps, follow(standby)...)
 		Eventually(frozen.Output).WithContext(ctx).Should(ContainSubstring("held by old"))
 		Expect(frozen.Freeze()).To(Succeed())
@@ -192,7 +192,7 @@ var _ = Describe("A frozen podlease exec", func() {
 
 	It("does not count a command as a success that the keeper has ended with SIGTERM", func(ctx SpecContext) {
 		script := lockFiles + `trap 'echo TERM >>"$LOG"; exit 0' TERM; echo ready >>"$LOG"; sleep 600 & wait`
-		c := newLockDir().start("old", script, append(contend("old", nodes(1)), "--run-id=1")...)
+		c := newLockDir().start("old", script, contend("old", nodes(1), shortLease, "--run-id=1")...)
 		c.expectReady(ctx)
 		Expect(c.Freeze()).To(Succeed())
 		Eventually(c.readLog).WithContext(ctx).Should(HaveSuffix("ready\nTERM\n"))

@@ -39,6 +39,7 @@ func (c *command) guard() int {
 // expectJobSignals sends each signal of job control twice, and expects exactly those.
 func (c *command) expectJobSignals(ctx context.Context) {
 	GinkgoHelper()
+	Eventually(c.readLog).WithContext(ctx).Should(HaveSuffix("ready\n")) // Python writes the line in two parts
 	want := c.readLog()
 	for range 2 {
 		for name, sig := range map[string]syscall.Signal{
@@ -59,16 +60,16 @@ func stopped(pid int) func() bool {
 }
 
 var _ = Describe("TTIN, TTOU and TSTP from another process", func() {
-	patient := func() []string { return append(contend("me", nodes(1)), "--ttl=2m") }
+	alone := func() []string { return contend("me", nodes(1)) }
 
 	It("reach the command as themselves, and stop none of its other processes", func(ctx SpecContext) {
-		c := newLockDir().startIn(ownGroup, "me", handlesJobSignals, patient()...)
+		c := newLockDir().startIn(ownGroup, "me", handlesJobSignals, alone()...)
 		c.expectReady(ctx)
 		c.expectJobSignals(ctx)
 	}, SpecTimeout(behaviour.Timeout))
 
 	DescribeTable("also reach it on a terminal", func(ctx SpecContext, line string) {
-		newLockDir().terminal(ctx, line, handlesJobSignals, patient()...).job.expectJobSignals(ctx)
+		newLockDir().terminal(ctx, line, handlesJobSignals, alone()...).job.expectJobSignals(ctx)
 	},
 		Entry("in the foreground", SpecTimeout(behaviour.Timeout), guarded),
 		Entry("in the background", SpecTimeout(behaviour.Timeout), guarded+" &"),
@@ -76,7 +77,7 @@ var _ = Describe("TTIN, TTOU and TSTP from another process", func() {
 	)
 
 	It("stop podlease exec with a command that does not handle them, until SIGCONT", func(ctx SpecContext) {
-		c := newLockDir().startIn(ownGroup, "me", sleeps, patient()...)
+		c := newLockDir().startIn(ownGroup, "me", sleeps, alone()...)
 		c.expectReady(ctx)
 		Expect(c.Signal(syscall.SIGTTIN)).To(Succeed())
 		Eventually(stopped(c.PID())).WithContext(ctx).Should(BeTrue())

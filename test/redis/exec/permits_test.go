@@ -48,7 +48,7 @@ var _ = Describe("A permit", func() {
 		dir, redis := newLockDir(), nodes(1)
 		started, frozen := make(chan *command, 1), make(chan struct{})
 		freeze := sync.OnceFunc(func() { _ = (<-started).Freeze(); close(frozen) })
-		first := sidecar("first", redis, "--require-command")
+		first := sidecar("first", redis, "--require-command", shortLease)
 		started <- dir.start("old", sleeps, followThrough(first,
 			func(r *http.Request) bool {
 				if asksForPermit(r) {
@@ -63,7 +63,7 @@ var _ = Describe("A permit", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("outlasts its connection, which the sidecar closes in a flood", func(ctx SpecContext) {
-		p := startTwoPods(ctx, "--require-command")
+		p := startTwoPods(ctx, "--require-command", shortLease)
 		Expect(p.old.Freeze()).To(Succeed())
 		for range 300 {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", p.first.Control)
@@ -77,7 +77,7 @@ var _ = Describe("A permit", func() {
 	It("goes on while the keeper of a frozen podlease exec reports a process that it may not kill", func(ctx SpecContext) {
 		needRoot()
 		dir, redis := newLockDir(), nodes(1)
-		first := sidecar("first", redis, "--require-command")
+		first := sidecar("first", redis, "--require-command", shortLease)
 		old := dir.startIn([]string{"setpriv", "--bounding-set=-kill"}, "old", givesUpRoot, follow(first)...)
 		old.expectReady(ctx)
 		Expect(old.Freeze()).To(Succeed())
@@ -88,17 +88,16 @@ var _ = Describe("A permit", func() {
 		next.expectReady(ctx)
 	}, SpecTimeout(behaviour.Timeout))
 
-	// The TTL is longer than the spec may take.
 	DescribeTable("delays no hand-over after its stop is confirmed", func(ctx SpecContext, inContainer bool) {
 		dir, redis := newLockDir(), nodes(1)
-		long := []string{"--require-command", "--ttl=10m", "--stop-budget=1s"}
+		flags := []string{"--require-command", "--stop-budget=1s"}
 		var wrapper []string
 		if inContainer {
 			wrapper = unshare(ctx, "--pid", "--fork", "--kill-child", "--mount-proc")
 		}
-		old := dir.startIn(wrapper, "old", ignoresSIGTERM, follow(sidecar("first", redis, long...))...)
+		old := dir.startIn(wrapper, "old", ignoresSIGTERM, follow(sidecar("first", redis, flags...))...)
 		old.expectReady(ctx)
-		next := dir.start("next", sleeps, follow(sidecar("second", redis, long...))...)
+		next := dir.start("next", sleeps, follow(sidecar("second", redis, flags...))...)
 		pid := old.PID()
 		if inContainer {
 			pid = exectest.ChildrenOf(pid)[0]
@@ -126,7 +125,7 @@ var _ = It("A command gets its stop signal in a drain, also after another signal
 var _ = DescribeTable("A command with a wrong --sidecar-control runs under a permit of its own sidecar",
 	func(ctx SpecContext, wrong func() string) {
 		dir, redis := newLockDir(), nodes(1)
-		s := sidecar("first", redis, "--require-command", "--grace-period=1h")
+		s := sidecar("first", redis, "--require-command", "--grace-period=1h", shortBudget)
 		old := dir.start("old", pool, "--sidecar=http://"+s.Addr, "--sidecar-control="+wrong())
 		old.expectPool(ctx)
 		stepDown(ctx, s)

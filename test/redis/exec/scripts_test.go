@@ -37,7 +37,7 @@ var _ = Describe("The log of podlease exec", func() {
 		dir, redis, log := newLockDir(), nodes(1), exectest.NewPipe(GinkgoTB())
 		network := link.Start(GinkgoTB(), redis[0].Addr())
 		old := dir.startIn(log.AsStderr(), "old", ignoresSIGTERM,
-			"--lock=orders", "--redis="+network.Addr(), "--ttl="+ttl.String(), "--quarantine=0s")
+			"--lock=orders", "--redis="+network.Addr(), shortLease, "--quarantine=0s")
 		old.expectReady(ctx)
 		log.Fill()
 		network.Cut()
@@ -70,7 +70,7 @@ var _ = Describe("podlease exec in a script", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	DescribeTable("sends SIGTERM to work under timeout", func(ctx SpecContext, prelude string) {
-		s := sidecar("only", nodes(1), "--ttl=10s")
+		s := sidecar("only", nodes(1))
 		c := newLockDir().start("job", lockFiles+prelude+
 			`timeout 50 sh -c 'trap "echo TERM; exit" TERM; echo ready; sleep 600 & wait' >>"$LOG"; true`, follow(s)...)
 		c.expectReady(ctx)

@@ -66,10 +66,18 @@ func programFor(flags []string) sidecartest.Program {
 	return tool
 }
 
-// ttl is the TTL of all leases in this suite, and stopBudget is a quarter of it.
+// ttl and stopBudget are the times of shortLease.
 const (
 	ttl        = 3 * time.Second
 	stopBudget = 750 * time.Millisecond
+)
+
+var (
+	// shortLease is the flag for specs in which a lease or a permit expires, or must not expire after
+	// a TTL. All other leases outlast their spec.
+	shortLease = "--ttl=" + ttl.String()
+	// shortBudget is the flag for specs that wait beyond the stop budget.
+	shortBudget = "--stop-budget=" + stopBudget.String()
 )
 
 func nodes(n int) []*redistest.Server {
@@ -82,7 +90,7 @@ func sidecar(name string, redis []*redistest.Server, args ...string) *sidecartes
 	GinkgoHelper()
 	return sidecarProgram.Start(GinkgoTB(), sidecartest.Options{
 		Name: name, Lock: "orders", Redis: redistest.URLs(redis),
-		Args: append([]string{"--ttl=" + ttl.String(), "--native-sidecar=false"}, args...),
+		Args: append([]string{"--native-sidecar=false"}, args...),
 	})
 }
 
@@ -92,11 +100,10 @@ func follow(s *sidecartest.Sidecar) []string {
 }
 
 // contend returns the flags with which podlease exec contends for the lock itself.
-func contend(name string, redis []*redistest.Server) []string {
-	return []string{
-		"--lock=orders", "--redis=" + strings.Join(redistest.URLs(redis), ","), "--identity=" + name,
-		"--ttl=" + ttl.String(), "--quarantine=0s",
-	}
+func contend(name string, redis []*redistest.Server, flags ...string) []string {
+	return slices.Concat([]string{
+		"--lock=orders", "--redis=" + strings.Join(redistest.URLs(redis), ","), "--identity=" + name, "--quarantine=0s",
+	}, sidecartest.WithDefaultLease(flags...))
 }
 
 // lockDir contains the files of all commands that run under one lock.
@@ -136,15 +143,16 @@ echo "began $PODLEASE_FENCING_TOKEN $PODLEASE_TERM" >>"$LOG"
 const (
 	// sleeps is a command of one process, which SIGTERM ends.
 	sleeps = lockFiles + `echo ready >>"$LOG"; exec sleep 600`
-	// ignoresSIGTERM is a command of three processes that ignore SIGTERM. One is an orphan in a
-	// session of its own. Each works: it writes to $ALIVE every 20 ms. It waits with bash's read,
-	// because so many starts of sleep would load the machine.
+	// ignoresSIGTERM is a command whose processes all ignore SIGTERM. One is an orphan in a session of
+	// its own, which has a child and starts another one each second. Three processes work: they write
+	// to $ALIVE every 20 ms. They wait with bash's read, because so many starts of sleep would load
+	// the machine.
 	ignoresSIGTERM = lockFiles + `
 trap "" TERM
 [ -p "$ALIVE.silent" ] || mkfifo "$ALIVE.silent"
 work='while echo >&8; do read -t 0.02 <>"$ALIVE.silent"; done'
 bash -c "$work" &
-(setsid bash -c "$work" &)
+(setsid bash -c "$work & while sleep 1; do :; done" &)
 echo ready >>"$LOG"
 exec bash -c "$work"
 `

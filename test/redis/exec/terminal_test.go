@@ -111,11 +111,10 @@ func (t *terminal) writes() bool {
 }
 
 var _ = Describe("podlease exec on a terminal", func() {
-	// patient returns flags for a lease that outlasts a suspended job.
-	patient := func() []string { return append(contend("me", nodes(1)), "--ttl=2m") }
+	alone := func() []string { return contend("me", nodes(1)) }
 
 	DescribeTable("suspends the whole job at Ctrl-Z, and continues it at fg", func(ctx SpecContext, line string) {
-		t := newLockDir().terminal(ctx, line, works, patient()...)
+		t := newLockDir().terminal(ctx, line, works, alone()...)
 		for range 2 {
 			t.press(ctrlZ)
 			t.expect(ctx, "Stopped.*prompt> ")
@@ -134,7 +133,7 @@ var _ = Describe("podlease exec on a terminal", func() {
 	)
 
 	DescribeTable("ends the calling script at Ctrl-C, after the release", func(ctx SpecContext, shell, call string) {
-		flags := patient()
+		flags := alone()
 		t := newLockDir().terminal(ctx, shell+" -c '"+call+`; echo next step >>"$LOG"'`, waits, flags...)
 		t.press(ctrlC)
 		t.expect(ctx, "prompt> ")
@@ -150,14 +149,14 @@ var _ = Describe("podlease exec on a terminal", func() {
 	)
 
 	It("lets the calling script continue if the job exits with code 130 by itself", func(ctx SpecContext) {
-		t := newLockDir().terminal(ctx, "bash -c '"+guarded+`; echo "code $?"'`, prompts+"; exit 130", patient()...)
+		t := newLockDir().terminal(ctx, "bash -c '"+guarded+`; echo "code $?"'`, prompts+"; exit 130", alone()...)
 		t.press("no\n")
 		t.expect(ctx, "code 130")
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("ends a job that stays suspended before its successor starts, and starts it again", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(1)
-		t := dir.terminal(ctx, guarded, works, follow(sidecar("first", redis))...)
+		t := dir.terminal(ctx, guarded, works, follow(sidecar("first", redis, shortLease))...)
 		t.press(ctrlZ)
 		t.expect(ctx, "Stopped.*prompt> ")
 		dir.start("next", lockFiles, contend("next", redis)...).expectExitCode(ctx, 0)
@@ -177,7 +176,7 @@ var _ = Describe("podlease exec on a terminal", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	DescribeTable("lets the job prompt on /dev/tty", func(ctx SpecContext, line string) {
-		t := newLockDir().terminal(ctx, line+`; echo "code $?"`, prompts, patient()...)
+		t := newLockDir().terminal(ctx, line+`; echo "code $?"`, prompts, alone()...)
 		t.press("yes\n# for the next reader\n")
 		t.expect(ctx, "code 0")
 		Expect(t.job.readLog()).To(HaveSuffix("got yes\n"))
@@ -189,20 +188,20 @@ var _ = Describe("podlease exec on a terminal", func() {
 
 	It("returns the terminal to a pager after a prompt", func(ctx SpecContext) {
 		t := newLockDir().terminal(ctx, guarded+` | sh -c 'read -r _; read -r key </dev/tty; echo "key $key"'`,
-			prompts+"; echo page; sleep 600", patient()...)
+			prompts+"; echo page; sleep 600", alone()...)
 		t.press("yes\nq\n")
 		t.expect(ctx, "key q")
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("stops in the background until fg if the job prompts", func(ctx SpecContext) {
-		t := newLockDir().terminal(ctx, "set -b; "+guarded+" &", prompts, patient()...)
+		t := newLockDir().terminal(ctx, "set -b; "+guarded+" &", prompts, alone()...)
 		t.expect(ctx, "Stopped")
 		t.press("fg\nyes\n")
 		Eventually(t.job.readLog).WithContext(ctx).Should(HaveSuffix("got yes\n"))
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("ignores Ctrl-Z if no shell could continue the job", func(ctx SpecContext) {
-		t := newLockDir().terminal(ctx, "exec "+guarded, prompts, patient()...)
+		t := newLockDir().terminal(ctx, "exec "+guarded, prompts, alone()...)
 		t.press(ctrlZ)
 		t.expect(ctx, `\^Z`)
 		t.press("yes\n")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/link"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -31,10 +32,10 @@ var _ = It("Of several hosts that start podlease exec --wait=0s at once, one run
 		for host := range codes {
 			all.Go(func() {
 				defer GinkgoRecover()
-				codes[host], _, _ = run(ctx, []string{
+				codes[host], _, _ = run(ctx, sidecartest.WithDefaultLease(
 					fmt.Sprint("--lock=job-", round), fmt.Sprint("--identity=host-", host), "--wait=0s",
-					"--redis=" + strings.Join(lists[host], ","), "--quarantine=0s", "--node-timeout=1s",
-				}, "true")
+					"--redis="+strings.Join(lists[host], ","), "--quarantine=0s",
+				), "true")
 			})
 		}
 		all.Wait()

@@ -124,7 +124,7 @@ var _ = Describe("A command under podlease exec", func() {
 	var command *child.Process
 
 	BeforeEach(func() {
-		workload.SidecarArgs = append(workload.SidecarArgs, "--ttl=20s", "--stop-budget=5s")
+		workload.SidecarArgs = append(workload.SidecarArgs, "--stop-budget=5s")
 		old, next = pair()
 		command = startCommand(old)
 		startCommand(next)

@@ -240,6 +240,7 @@ var _ = Describe("A deleted Pod", func() {
 	}, NodeTimeout(time.Minute))
 
 	It("waits for a standby that contends late, even if its replacement waits for its end", func() {
+		useShortLease()
 		workload.SidecarArgs = append(workload.SidecarArgs,
 			"--stop-budget=1s", "--replaced-after-exit", "--forward-linger=10m", "--priority=-50")
 		deleted, next := pair()

@@ -43,7 +43,7 @@ var _ = Describe("The nginx example", func() {
 	slowRequestInHandOver := func(signal string) error {
 		// The signal first waits for open connections, for a part of the stop budget.
 		workload.SidecarArgs = []string{
-			"--require-command", "--grace-period=60s", "--ttl=30s", "--stop-budget=1s", "--node-timeout=3s",
+			"--require-command", "--grace-period=60s", "--stop-budget=1s", "--node-timeout=3s",
 		}
 		pod := workload.Start(firstIP, "no-command")
 		dir := GinkgoT().TempDir()

@@ -7,6 +7,7 @@ import (
 
 // make test-arm64 runs this spec under qemu.
 var _ = It("A sidecar, podlease exec and a forwarder elect one app, and fail over", Label("arm64"), func() {
+	useShortLease()
 	workload.SidecarArgs = append(workload.SidecarArgs, "--require-command")
 	first, second := workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
 	old := startUnderExec(first, python("reuse"))

@@ -155,6 +155,7 @@ var _ = Describe("Python's socketserver at its own number", func() {
 		}
 
 		It("serves after one failed start, although clients keep coming", func(ctx context.Context) {
+			useShortLease() // after a failed start, the sidecar contends half a TTL late
 			failStart()
 			Eventually(first.Forwarder.Output).Should(ContainSubstring("SO_REUSEADDR"))
 			var clients sync.WaitGroup

@@ -76,6 +76,7 @@ var _ = Describe("The app's own port", func() {
 	})
 
 	It("loses no connection outside a hand-over, and is free for each command", func() {
+		useShortLease()
 		workload.SidecarArgs = append(workload.SidecarArgs, "--stop-budget=1s")
 		start(3)
 		seed := uint64(GinkgoRandomSeed())
@@ -132,6 +133,7 @@ var _ = Describe("The app's own port", func() {
 	})
 
 	It("starts no command beside a frozen forwarder, and lets another Pod work", func() {
+		useShortLease()
 		start(2)
 		settle()
 		Expect(pods[1].Worker().Signal(syscall.SIGSTOP)).To(Succeed())
@@ -152,6 +154,7 @@ var _ = Describe("The app's own port", func() {
 	})
 
 	It("answers again in a former holder whose sidecar is frozen", func() {
+		useShortLease()
 		start(2)
 		settle()
 		Expect(pods[0].Sidecar.Signal(syscall.SIGSTOP)).To(Succeed())

@@ -50,9 +50,14 @@ var _ = BeforeEach(func() {
 	node = redistest.Start(GinkgoTB())
 	workload = &forwardtest.Workload{
 		TB: GinkgoTB(), Sidecar: sidecar, Forwarder: forwarder, Redis: []string{node.URL()},
-		Port: forwardtest.NewPort(GinkgoTB(), "http"), SidecarArgs: []string{"--node-timeout=1s"},
+		Port: forwardtest.NewPort(GinkgoTB(), "http"),
 	}
 })
+
+// useShortLease is for specs that wait for an expiry, or for a delay that grows with the TTL.
+func useShortLease() {
+	workload.SidecarArgs = append(workload.SidecarArgs, sidecartest.ProductTimes, "--node-timeout=1s")
+}
 
 // pair starts two Pods without their apps.
 func pair() (active, standby *forwardtest.Pod) {

@@ -16,14 +16,18 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/link"
 	"github.com/podlease/podlease/internal/testkit/redistest"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redislock"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
-// tolerant has long times, because the machine may be busy.
-var tolerant = redlock.Options{TTL: 30 * time.Second, NodeTimeout: 3 * time.Second, Quarantine: redislock.Off}
+// tolerant has a lease that outlasts the test, and a long node timeout: the machine may be busy.
+var tolerant = redlock.Options{
+	TTL: sidecartest.LongTTL, RenewInterval: 6 * time.Second, StopBudget: 7500 * time.Millisecond,
+	NodeTimeout: 3 * time.Second, Quarantine: redislock.Off,
+}
 
 var evicting = redistest.WithConfig("maxmemory 100mb", "maxmemory-policy volatile-lru")
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -60,8 +59,7 @@ func TestClientsShareLocksWithAddressesAndStayUntouched(t *testing.T) {
 		client.AddHook(&hook)
 		clients = append(clients, client)
 	}
-	opt := redlock.Options{TTL: 30 * time.Second, NodeTimeout: 3 * time.Second, Quarantine: redislock.Off}
-	locker, other := openClients(t, clients, opt), open(t, nodes, opt)
+	locker, other := openClients(t, clients, tolerant), open(t, nodes, tolerant)
 	err := locker.Do(ctx, "job", func(ctx context.Context, _ *redlock.Lease) error {
 		_, err := other.TryAcquire(ctx, "job")
 		return err
@@ -81,7 +79,7 @@ func TestClientsShareLocksWithAddressesAndStayUntouched(t *testing.T) {
 			t.Errorf("a client after the Locker's Close: %v", err)
 		}
 	}
-	lockNames(t, openClients(t, clients, opt), 1, 0, 1) // a Locker does not need them open
+	lockNames(t, openClients(t, clients, tolerant), 1, 0, 1) // a Locker does not need them open
 }
 
 func TestClientsGetTheDefaultsOfOpen(t *testing.T) {

@@ -80,7 +80,7 @@ func TestTenThousandGoroutinesLockANameEach(t *testing.T) {
 
 func TestCloseClosesTheConnections(t *testing.T) {
 	nodes := redistest.Cluster(t, 1)
-	locker := open(t, nodes, redlock.Options{Quarantine: redislock.Off})
+	locker := open(t, nodes, tolerant)
 	lockNames(t, locker, 1, 0, 1)
 	locker.Close()
 	eventually(t, "the connection to close", func() bool {

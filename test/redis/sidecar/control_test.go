@@ -36,16 +36,18 @@ const stopBudget = 750 * time.Millisecond
 // this long.
 const longBudget = 30 * time.Second
 
-var longTimes = []string{"--ttl=2m", "--stop-budget=" + longBudget.String()}
+var longTimes = []string{"--stop-budget=" + longBudget.String()}
 
 var _ = Describe("The control endpoints", func() {
 	It("drain: the holder stops being active, keeps the lease, and releases it on SIGTERM", func(ctx SpecContext) {
-		active, standby := pair(ctx, nodes(3))
+		servers := nodes(3)
+		active, standby := pair(ctx, servers)
 		response := post(ctx, active, "/v1/drain", http.StatusAccepted)
 		Expect(response.Body).To(And(ContainSubstring(`"draining":true`), ContainSubstring(`"active":false`)))
 		Expect(status(ctx, active, "/leader")).To(Equal(http.StatusServiceUnavailable))
 		Expect(status(ctx, active, "/standby")).To(Equal(http.StatusServiceUnavailable))
-		expectInactive(ctx, standby, 4*time.Second) // without renewals, the lease would expire in this time
+		expectInactive(ctx, standby, 2*stopBudget)
+		behaviour.ExpectRenewal(ctx, servers, lockKey)
 		expectStandby(ctx, active, "draining")
 		expectStandby(ctx, standby, "held by active")
 		active.Terminate()
@@ -54,7 +56,7 @@ var _ = Describe("The control endpoints", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("step-down: the pause begins when the lease is released", func(ctx SpecContext) {
-		only := sidecar("only", nodes(3), "--ttl=10s", "--stop-budget=1s")
+		only := sidecar("only", nodes(3), "--stop-budget=1s")
 		behaviour.ExpectActive(ctx, only)
 		asked := boottime.Now()
 		post(ctx, only, "/v1/step-down?for=1s", http.StatusAccepted)
@@ -71,8 +73,8 @@ var _ = Describe("The control endpoints", func() {
 		Expect(boottime.Now()-asked).To(BeNumerically(">=", stopBudget), "the old workload had too little time to stop")
 		standby.Terminate()
 		Expect(standby.ExitCode(ctx)).To(BeZero())
-		expectInactive(ctx, active, asked+5*time.Second-boottime.Now()-100*time.Millisecond)
 		behaviour.ExpectActive(ctx, active)
+		Expect(boottime.Now()-asked).To(BeNumerically(">=", 5*time.Second), "the old holder has not paused")
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("stopped: the hand-over does not wait for the stop budget", func(ctx SpecContext) {
@@ -109,7 +111,7 @@ var _ = Describe("The control endpoints", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("are available as subcommands, for exec hooks", func(ctx SpecContext) {
-		active, standby := pair(ctx, nodes(3), "--ttl=1m") // the stop budget must outlast the start of a subcommand
+		active, standby := pair(ctx, nodes(3), longTimes...) // the stop budget must outlast the start of a subcommand
 		run := func(c *sidecartest.Sidecar, args ...string) (int, string) {
 			GinkgoHelper()
 			code, stdout, stderr, err := program.Run(ctx, []string{"PODLEASE_CONTROL_LISTEN=" + c.Control}, args...)

@@ -51,7 +51,7 @@ var _ = Describe("The end of a term", func() {
 		DeferCleanup(runningApp.Close)
 		servers := nodes(3)
 		active := sidecar("active", servers,
-			"--native-sidecar=false", "--ttl=20s", "--app-health="+runningApp.URL, "--drain-timeout=1h")
+			"--native-sidecar=false", "--stop-budget=1m", "--app-health="+runningApp.URL, "--drain-timeout=1h")
 		behaviour.ExpectActive(ctx, active)
 		active.Terminate()
 		Eventually(func() int { return leaderStatus(ctx, active) }).WithContext(ctx).
@@ -86,7 +86,7 @@ var _ = Describe("The end of a term", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("makes a frozen holder inactive before its first answer", func(ctx SpecContext) {
-		active, standby := pair(ctx, nodes(3))
+		active, standby := pair(ctx, nodes(3), "--ttl=3s")
 		Expect(active.Freeze()).To(Succeed())
 		behaviour.ExpectActive(ctx, standby)
 		Expect(active.Thaw()).To(Succeed())
@@ -97,7 +97,7 @@ var _ = Describe("The end of a term", func() {
 
 	It("does not wait for frozen nodes", func(ctx SpecContext) {
 		servers := nodes(3)
-		active := sidecar("active", servers, "--ttl=1s")
+		active := sidecar("active", servers)
 		behaviour.ExpectActive(ctx, active)
 		for _, n := range servers {
 			n.Freeze()
@@ -134,14 +134,14 @@ var _ = Describe("A candidate whose app is unhealthy", func() {
 		}))
 		DeferCleanup(app.Close)
 		servers := nodes(3)
-		c := sidecar("candidate", servers, "--ttl=1s", "--app-health="+app.URL, "--app-health-interval=100ms")
+		c := sidecar("candidate", servers, "--stop-budget=250ms", "--app-health="+app.URL, "--app-health-interval=100ms")
 		expectStandby(ctx, c, "app unhealthy")
 		expectInactive(ctx, c, 500*time.Millisecond)
 		healthy.Store(true)
 		behaviour.ExpectActive(ctx, c)
 		healthy.Store(false)
 		expectStandby(ctx, c, "app unhealthy")
-		other := sidecar("other", servers, "--ttl=1s")
+		other := sidecar("other", servers)
 		behaviour.ExpectActive(ctx, other)
 	}, SpecTimeout(behaviour.Timeout))
 })
@@ -149,9 +149,9 @@ var _ = Describe("A candidate whose app is unhealthy", func() {
 var _ = Describe("The keys on the nodes", func() {
 	It("begin with the prefix, or are the name of the lock with --bare-key", func(ctx SpecContext) {
 		servers := nodes(3)
-		prefixed := sidecar("prefixed", servers, "--ttl=1s")
-		bare := sidecar("bare", servers, "--ttl=1s", "--bare-key")
-		other := sidecar("other-prefix", servers, "--ttl=1s", "--key-prefix=elsewhere:")
+		prefixed := sidecar("prefixed", servers)
+		bare := sidecar("bare", servers, "--bare-key")
+		other := sidecar("other-prefix", servers, "--key-prefix=elsewhere:")
 		for _, c := range []*sidecartest.Sidecar{prefixed, bare, other} {
 			behaviour.ExpectActive(ctx, c)
 			expectVotes(ctx, c, 3)
@@ -161,7 +161,7 @@ var _ = Describe("The keys on the nodes", func() {
 				"podlease:orders", "orders", "elsewhere:orders",
 				"podlease:orders:fence", "elsewhere:orders:fence"))
 			ttl := n.Client().PTTL(ctx, "podlease:orders").Val()
-			Expect(ttl).To(And(BeNumerically(">", 0), BeNumerically("<=", time.Second)))
+			Expect(ttl).To(And(BeNumerically(">", 0), BeNumerically("<=", sidecartest.LongTTL)))
 		}
 		prefixed.Terminate()
 		Expect(prefixed.ExitCode(ctx)).To(BeZero())
@@ -176,7 +176,7 @@ var _ = Describe("The keys on the nodes", func() {
 		for _, n := range servers {
 			Expect(n.Client().SetNX(ctx, "orders", "token of another client", 12*time.Second).Err()).To(Succeed())
 		}
-		c := sidecar("candidate", servers, "--ttl=1s", "--bare-key")
+		c := sidecar("candidate", servers, "--bare-key")
 		expectStandby(ctx, c, "held by another Redlock client")
 		expectInactive(ctx, c, time.Second)
 		for _, n := range servers {

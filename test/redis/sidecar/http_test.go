@@ -21,7 +21,7 @@ import (
 // pair starts an active candidate and a standby.
 func pair(ctx SpecContext, servers []*redistest.Server, args ...string) (active, standby *sidecartest.Sidecar) {
 	GinkgoHelper()
-	args = append([]string{"--ttl=3s"}, args...)
+	args = append([]string{"--stop-budget=" + stopBudget.String()}, args...)
 	active = sidecar("active", servers, args...)
 	behaviour.ExpectActive(ctx, active)
 	standby = sidecar("standby", servers, args...)
@@ -75,7 +75,8 @@ var _ = Describe("The read-only endpoints", func() {
 		Expect(doc.Active).To(BeTrue())
 		Expect(doc.FencingToken).To(And(BeNumerically(">", 0), BeNumerically("<", uint64(1)<<53)))
 		Expect(doc.Term).NotTo(BeEmpty())
-		Expect(doc.ValidForMs).To(And(BeNumerically(">", 0), BeNumerically("<=", 3000-30-750)))
+		longest := sidecartest.LongTTL - sidecartest.LongTTL/100 - stopBudget
+		Expect(doc.ValidForMs).To(And(BeNumerically(">", 0), BeNumerically("<=", longest.Milliseconds())))
 		Expect(doc.Quorum.Size).To(Equal(3))
 		Expect(doc.Quorum.Needed).To(Equal(2))
 		Expect(doc.AsOf).To(BeTemporally("~", before, time.Minute))
@@ -149,7 +150,7 @@ var _ = Describe("The read-only endpoints", func() {
 
 	It("export the metrics that the documentation lists", func(ctx SpecContext) {
 		servers := nodes(3)
-		active := sidecar("active", servers, "--ttl=1s")
+		active := sidecar("active", servers)
 		Expect(metric(ctx, active, "podlease_is_active", `lock="orders"`)).To(BeNumerically(">=", 0))
 		behaviour.ExpectActive(ctx, active)
 		expectVotes(ctx, active, 3)

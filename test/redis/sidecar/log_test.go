@@ -27,12 +27,12 @@ var _ = Describe("A sidecar's log", func() {
 		servers := nodes(1)
 		servers[0].Kill()
 		active = program.Start(GinkgoTB(), sidecartest.Options{
-			Name: "active", Lock: "orders", Redis: redistest.URLs(servers), Args: []string{"--ttl=3s"}, Stderr: writer,
+			Name: "active", Lock: "orders", Redis: redistest.URLs(servers), Stderr: writer,
 		})
 		expectStandby(ctx, active, "no quorum")
 		servers[0].Restart(true)
 		behaviour.ExpectActive(ctx, active)
-		return active, sidecar("standby", servers, "--ttl=3s")
+		return active, sidecar("standby", servers)
 	}
 
 	It("delays neither a hand-over nor the exit when it is a full pipe", func(ctx SpecContext) {

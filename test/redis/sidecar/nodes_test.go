@@ -124,7 +124,7 @@ func loading(ctx SpecContext) *redistest.Server {
 func start(redis []string, args ...string) *sidecartest.Sidecar {
 	GinkgoHelper()
 	return program.Start(GinkgoTB(), sidecartest.Options{
-		Name: "candidate", Lock: "orders", Redis: redis, Args: append([]string{"--ttl=1s"}, args...),
+		Name: "candidate", Lock: "orders", Redis: redis, Args: append([]string{"--renew-interval=500ms"}, args...),
 	})
 }
 
@@ -206,7 +206,7 @@ var _ = Describe("A majority of ineligible nodes", func() {
 
 	It("makes a holder a standby, and the sidecar keeps running", func(ctx SpecContext) {
 		n, primary := nodes(3), nodes(1)[0]
-		c := start(redistest.URLs(n))
+		c := start(redistest.URLs(n), "--ttl=3s")
 		behaviour.ExpectActive(ctx, c)
 		for _, s := range n[:2] {
 			makeReplica(ctx, s, primary)
@@ -291,6 +291,7 @@ var _ = Describe("A healthy node", func() {
 		for _, s := range n {
 			Expect(s.Client().Do(ctx, "CLIENT", "KILL", "USER", "lock").Err()).To(Succeed())
 		}
+		behaviour.ExpectRenewal(ctx, n, lockKey)
 		expectVotes(ctx, c, 3)
 		behaviour.ExpectActive(ctx, c)
 	}, SpecTimeout(behaviour.Timeout))

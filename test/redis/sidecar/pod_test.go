@@ -80,9 +80,9 @@ var _ = Describe("An injected sidecar", func() {
 		DeferCleanup(app.Close)
 		quorum := nodes(3)
 		active := sidecar("active", quorum, "--injected", "--podinfo-dir="+dir, "--native-sidecar",
-			"--ttl=10s", "--stop-budget=500ms", "--app-health="+app.URL, "--app-health-interval=500ms")
+			"--stop-budget=500ms", "--app-health="+app.URL, "--app-health-interval=500ms")
 		behaviour.ExpectActive(ctx, active)
-		standby := sidecar("standby", quorum, "--ttl=10s")
+		standby := sidecar("standby", quorum)
 		expectStandby(ctx, standby, "held by active")
 		post(ctx, active, "/v1/retire", http.StatusAccepted)
 		app.Close()

@@ -17,7 +17,7 @@ import (
 var _ = Describe("A sidecar with --restarts-app", func() {
 	DescribeTable("exits with code 42 and leaves its lease without a report", func(ctx SpecContext, path string) {
 		servers := nodes(1)
-		active := sidecar("active", servers, "--restarts-app", "--ttl=30s", "--stop-budget=200ms")
+		active := sidecar("active", servers, "--restarts-app", "--stop-budget=200ms")
 		behaviour.ExpectActive(ctx, active)
 		post(ctx, active, path, http.StatusAccepted)
 		Expect(active.ExitCode(ctx)).To(Equal(42), active.Output())
@@ -38,7 +38,7 @@ var _ = Describe("A sidecar with --restarts-app", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("hands over without a restart at /v1/stopped", func(ctx SpecContext) {
-		active, standby := pair(ctx, nodes(1), "--restarts-app", "--ttl=30s")
+		active, standby := pair(ctx, nodes(1), "--restarts-app", "--stop-budget="+longBudget.String())
 		post(ctx, active, "/v1/step-down", http.StatusAccepted)
 		post(ctx, active, "/v1/stopped", http.StatusAccepted)
 		behaviour.ExpectActive(ctx, standby)

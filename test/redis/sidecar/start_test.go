@@ -45,7 +45,8 @@ var _ = Describe("The start of a Pod", func() {
 	BeforeEach(func() {
 		copied = filepath.Join(GinkgoT().TempDir(), "podlease")
 		options = sidecartest.Options{Name: "a", Lock: "orders", Redis: redistest.URLs(nodes(1))}
-		first := program.Start(GinkgoTB(), options) // finds a free port
+		// This sidecar finds a free port. It has its own lock, because its lease outlasts the crash.
+		first := program.Start(GinkgoTB(), sidecartest.Options{Name: "first", Lock: "port", Redis: options.Redis})
 		first.Crash()
 		Eventually(first.Ended).ShouldNot(BeNil())
 		options.Addr = first.Addr

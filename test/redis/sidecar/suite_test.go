@@ -53,5 +53,5 @@ var _ = Describe("Three candidates on three Redis processes", func() {
 	behaviour.Election(
 		func() sidecartest.Program { return program },
 		func(n int) []*redistest.Server { return nodes(n) },
-		long)
+		0, long)
 })

@@ -68,7 +68,7 @@ var _ = Describe("A holder keeps its term", func() {
 		Expect(shop.client(q.servers[0]).Publish(ctx, "podlease:shop/x", "x").Val()).
 			To(BeEquivalentTo(1), "the new password has disconnected a client")
 		shop.disconnect(ctx) // the kubelet has not updated the files yet
-		Eventually(votes(s)).WithContext(ctx).Should(Equal(3))
+		behaviour.ExpectRenewal(ctx, q.servers, "podlease:shop/orders")
 
 		q.startController(0)
 		Eventually(func() (map[string][]byte, error) {
@@ -79,7 +79,7 @@ var _ = Describe("A holder keeps its term", func() {
 		Eventually(shop.mount).Should(Succeed())
 		Eventually(shop.canLogIn(q.servers[0])).WithContext(ctx).Should(Succeed(), "the new password")
 		shop.disconnect(ctx)
-		Eventually(votes(s)).WithContext(ctx).Should(Equal(3))
+		behaviour.ExpectRenewal(ctx, q.servers, "podlease:shop/orders")
 		Expect(term(ctx, s)).To(Equal(before))
 	})
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
@@ -44,6 +45,7 @@ var _ = Describe("A tenant that blocks its quorum", func() {
 			web.block(ctx, s)
 		}
 		Eventually(votes(victim)).WithContext(ctx).Should(BeZero())
+		behaviour.ExpectRenewal(ctx, other.servers, "podlease:payments/orders")
 		Expect(term(ctx, bystander)).To(Equal(before))
 		for _, s := range own.servers[:2] {
 			s.Restart(true) // as the kubelet does after failed liveness probes
@@ -58,9 +60,10 @@ var _ = Describe("A client without credentials", func() {
 		const most = 40
 		q := startQuorum(ctx, &quorum{locks: private}, redistest.WithConfig(fmt.Sprint("maxclients ", most)))
 		shop := q.tenant(ctx, "shop")
-		holder := shop.holder(ctx, shop.lock("orders"), "--ttl=2s")
+		holder := shop.holder(ctx, shop.lock("orders"))
 		before := term(ctx, holder)
 		for _, s := range q.servers {
+			Expect(s.Client().Ping(ctx).Err()).To(Succeed()) // the test needs a connection too
 			for range most {
 				c, err := net.Dial("tcp", s.Addr())
 				Expect(err).NotTo(HaveOccurred())
@@ -68,7 +71,8 @@ var _ = Describe("A client without credentials", func() {
 			}
 			Eventually(func() error { return shop.client(s).Ping(ctx).Err() }).Should(HaveOccurred())
 		}
-		Consistently(func() uint64 { return term(ctx, holder) }).WithTimeout(3 * time.Second).Should(Equal(before))
+		behaviour.ExpectRenewal(ctx, q.servers, "podlease:shop/orders")
+		Expect(term(ctx, holder)).To(Equal(before))
 	})
 })
 
@@ -159,8 +163,8 @@ var _ = Describe("The cost of a flood", func() {
 		own := startQuorum(ctx, &quorum{locks: private}, redistest.WithConfig("maxmemory 64mb"))
 		other := newQuorum(ctx, private)
 		shop, web, payments := own.tenant(ctx, "shop"), own.tenant(ctx, "web"), other.tenant(ctx, "payments")
-		victim := shop.holder(ctx, shop.lock("orders"))
-		bystander := payments.holder(ctx, payments.lock("orders"))
+		victim := shop.holder(ctx, shop.lock("orders"), sidecartest.ProductTimes)
+		bystander := payments.holder(ctx, payments.lock("orders"), sidecartest.ProductTimes)
 		var table strings.Builder
 		fmt.Fprintf(&table, "%-32s %-20s %-12s %-20s %s\n", "flood", "same quorum", "lease", "other quorum", "lease")
 		for _, f := range floods {

@@ -26,7 +26,9 @@ var _ = Describe("The settings of the nodes", func() {
 				"--password-file="+s.Addr()+"="+file("\ufeff"+name+"-secret\r\n\r\n"))
 		}
 		list := "\ufeff" + strings.ReplaceAll(strings.Join(redistest.URLs(servers), "\r\n"), "redis", "valkey") + ",\n"
-		sidecarProgram.Start(GinkgoTB(), sidecartest.Options{Name: "a", Lock: "orders", Redis: []string{list}, Args: flags})
+		sidecarProgram.Start(GinkgoTB(), sidecartest.Options{
+			Name: "a", Lock: "orders", Redis: []string{list}, Args: append([]string{sidecartest.ProductTimes}, flags...),
+		})
 		for _, s := range servers {
 			Eventually(func() int64 { return s.Client().Exists(ctx, "podlease:orders").Val() }).Should(BeEquivalentTo(1))
 		}

@@ -52,7 +52,7 @@ func redisFlag(servers ...*redistest.Server) string {
 func startHolder(ctx context.Context, name, lock string, servers []*redistest.Server) *sidecartest.Sidecar {
 	GinkgoHelper()
 	s := sidecarProgram.Start(GinkgoTB(), sidecartest.Options{
-		Name: name, Lock: lock, Redis: redistest.URLs(servers),
+		Name: name, Lock: lock, Redis: redistest.URLs(servers), Args: []string{sidecartest.ProductTimes},
 	})
 	Eventually(func() bool {
 		doc, _ := s.Leadership(ctx)
