@@ -38,7 +38,8 @@ func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
 	}
 	start := func(pod, lock string, args ...string) *sidecartest.Sidecar {
 		sidecar := program.Start(t, sidecartest.Options{
-			Name: pod, Lock: lock, Redis: redistest.URLs(nodes), Args: append(args, "--node-timeout=1s"),
+			Name: pod, Lock: lock, Redis: redistest.URLs(nodes),
+			Args: append(args, sidecartest.ProductTimes, "--node-timeout=1s"),
 		})
 		targets = append(targets, target{sidecar.Addr, pod, lock, "ReplicaSet", corev1.PodRunning})
 		return sidecar

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ import (
 
 const (
 	script = testcluster.Script
-	system = "podlease-system"
+	system = testcluster.Namespace
 	// patience limits each command, together with its repeats.
 	patience = 8 * time.Minute
 )
@@ -110,8 +111,8 @@ func (c *cluster) install(t *testing.T, tree release.Tree) {
 	for _, step := range steps {
 		g.Expect(testcluster.Run(ctx, "", step[0], step[1:]...)).Error().NotTo(HaveOccurred())
 	}
-	g.Expect(c.upgrade(ctx, "--install", "--create-namespace", "--wait", "--timeout=7m", "--set-string", fmt.Sprintf(
-		"image.tag=%s,sidecar.image.tag=%[1]s,tool.image.tag=%[1]s,quorumDefaults.deploy.image.tag=7-alpine", c.tag),
+	g.Expect(c.upgrade(ctx, "--install", "--create-namespace", "--wait", "--timeout=7m", "--set-string",
+		testcluster.ImageTags(c.tag)+",quorumDefaults.deploy.image.tag=7-alpine",
 	)).To(Succeed())
 }
 
@@ -119,6 +120,7 @@ func (c *cluster) install(t *testing.T, tree release.Tree) {
 func (c *cluster) upgrade(ctx context.Context, flags ...string) error {
 	c.helm.Lock()
 	defer c.helm.Unlock()
-	return insist(ctx, "", append([]string{"helm", "upgrade", "podlease", c.chart, "--namespace", system,
-		"--reset-then-reuse-values", "--set-string", fmt.Sprint("podAnnotations.at=", time.Now().Unix())}, flags...)...)
+	args := testcluster.UpgradeArgs(c.chart,
+		"--reset-then-reuse-values", "--set-string", fmt.Sprint("podAnnotations.at=", time.Now().Unix()))
+	return insist(ctx, "", slices.Concat([]string{"helm"}, args, flags)...)
 }
