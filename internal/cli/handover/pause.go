@@ -136,7 +136,7 @@ func (p pod) whyAppMayWork() string {
 	case p.DeletionTimestamp != nil:
 		return "it is being deleted, and has not ended"
 	case p.answered():
-		return "the pause has not reached its sidecar, which needs the kubelet and --podinfo-dir"
+		return "the pause has not reached its sidecar yet: the kubelet is late, or the sidecar lacks --podinfo-dir"
 	case p.NotRunning() != "":
 		return p.answer.Err.Error()
 	}
