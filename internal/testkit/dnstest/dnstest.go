@@ -34,11 +34,9 @@ func Start(tb testing.TB, addr string) *Server {
 // Move changes the address of all names.
 func (s *Server) Move(ip string) { s.answer.Store(new(netip.MustParseAddr(ip).As4())) }
 
-// Resolver returns a resolver that asks only this server.
-func (s *Server) Resolver() *net.Resolver {
-	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "udp", s.conn.LocalAddr().String())
-	}}
+// Dial connects a resolver to this server.
+func (s *Server) Dial(ctx context.Context) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "udp", s.conn.LocalAddr().String())
 }
 
 func (s *Server) serve() {

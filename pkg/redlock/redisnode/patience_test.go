@@ -3,7 +3,9 @@ package redisnode_test
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/dnstest"
@@ -162,8 +164,8 @@ var _ = Describe("With TLS, a node", func() {
 
 		It("when the name moves", func() {
 			dns := dnstest.Start(GinkgoTB(), "127.0.0.1:0")
-			DeferCleanup(useResolver, net.DefaultResolver)
-			useResolver(dns.Resolver())
+			nameserver.Store(dns)
+			DeferCleanup(func() { nameserver.Store(nil) })
 			_, port, _ := net.SplitHostPort(proxy.Addr())
 			cfg.Address = "rediss://redis.test:" + port
 			other := link.StartAt(GinkgoTB(), "127.0.0.2:"+port, server.Addr())
@@ -197,4 +199,15 @@ var _ = Describe("With TLS, a node", func() {
 	})
 })
 
-func useResolver(r *net.Resolver) { net.DefaultResolver = r }
+// nameserver is the only DNS of this package's tests, or nil.
+var nameserver atomic.Pointer[dnstest.Server]
+
+// Each dial reads net.DefaultResolver, so a spec could not replace it without a data race.
+func init() {
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		if dns := nameserver.Load(); dns != nil {
+			return dns.Dial(ctx)
+		}
+		return nil, errors.New("this spec has no DNS")
+	}}
+}
