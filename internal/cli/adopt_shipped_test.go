@@ -35,7 +35,7 @@ func shippedManifests(t *testing.T) (all []shipped) {
 		all = append(all, shipped{file, read(file), read(filepath.Join(filepath.Dir(file), "README.md"))})
 	}
 	for i, section := range strings.Split(read("../../docs/recipes.md"), "\n## ") {
-		if block := yamlBlock.FindStringSubmatch(section); block != nil && strings.HasPrefix(block[1], "apiVersion") {
+		if block := yamlBlock.FindStringSubmatch(section); len(block) > 1 && strings.HasPrefix(block[1], "apiVersion") {
 			all = append(all, shipped{fmt.Sprintf("recipe %d", i), block[1], section})
 		}
 	}
