@@ -54,7 +54,9 @@ func (c *Cluster) Find(ctx context.Context, scope Scope, name string) ([]Candida
 	kind, workload, ok := ParseWorkload(name)
 	// Most users may not list Pods in a namespace such as "deployment". After any other error, that
 	// namespace may have the lock, and a command must not change another one.
-	if _, missing := errors.AsType[*NotFoundError](err); !ok || !missing && !apierrors.IsForbidden(err) {
+	_, notFound := errors.AsType[*NotFoundError](err)
+	foundNothing := notFound || apierrors.IsForbidden(err)
+	if !ok || !foundNothing {
 		return found, err
 	}
 	found, err = c.find(ctx, scope, workload, func(candidates []Candidate, name string) []Candidate {

@@ -44,7 +44,8 @@ func (c *Cluster) History(ctx context.Context, candidates []Candidate) (History,
 		func(ctx context.Context, s sidecarclient.Client) (sidecarclient.History, error) {
 			return s.History(ctx)
 		})
-	h, failures := History{Lock: candidates[0].Lock, Terms: mergeTerms(lists)}, 0
+	h := History{Lock: candidates[0].Lock, Terms: mergeTerms(lists)}
+	failures := 0
 	for i, pod := range candidates {
 		status, _ := errors.AsType[*sidecarclient.StatusError](errs[i])
 		switch since := lists[i].Since.Time; {
@@ -54,7 +55,8 @@ func (c *Cluster) History(ctx context.Context, candidates []Candidate) (History,
 		case status != nil && status.Code == http.StatusNotFound:
 			h.Notes = append(h.Notes, pod.ID()+" has an older sidecar, which keeps no list")
 		case errs[i] != nil:
-			h.Notes, failures = append(h.Notes, fmt.Sprintf("%s gives no list: %v", pod.ID(), errs[i])), failures+1
+			h.Notes = append(h.Notes, fmt.Sprintf("%s gives no list: %v", pod.ID(), errs[i]))
+			failures++
 		case h.Since.IsZero() || since.Before(h.Since):
 			h.Since = since
 		}

@@ -75,7 +75,8 @@ type Pause struct{ Namespace, Lock string }
 
 // Pauses returns the recorded pauses where [Cluster.Find] first looks for the name, which may be empty.
 func (c *Cluster) Pauses(ctx context.Context, scope Scope, name string) ([]Pause, error) {
-	list, namespace := &corev1.ConfigMapList{}, c.namespaceOf(scope, name)
+	list := &corev1.ConfigMapList{}
+	namespace := c.namespaceOf(scope, name)
 	options := metav1.ListOptions{FieldSelector: "metadata.name=" + pauses.ConfigMap}
 	if err := c.List(ctx, configMaps, namespace, options, list); err != nil {
 		return nil, fmt.Errorf("list the paused locks in %s: %w", place(namespace), err)
@@ -96,7 +97,7 @@ func (c *Cluster) FindPauses(ctx context.Context, scope Scope, missing *NotFound
 	find := func(name string) ([]Pause, error) {
 		all, err := c.Pauses(ctx, scope, name)
 		return slices.DeleteFunc(all, func(p Pause) bool {
-			return p.Lock != name && p.Lock != p.Namespace+"/"+name && !slices.ContainsFunc(missing.Idle, p.appliesTo)
+			return !isOneOf(name, p.Namespace, p.Lock) && !slices.ContainsFunc(missing.Idle, p.appliesTo)
 		}), err
 	}
 	found, err := find(missing.Name)

@@ -85,7 +85,8 @@ func Locks(candidates []Candidate, answers []Answer) []Lock {
 			}
 		}
 		l.HolderKnown = l.Silent() == 0 || l.isConfirmed(candidates[start:end], answers[start:end])
-		locks, start = append(locks, l), end
+		locks = append(locks, l)
+		start = end
 	}
 	return locks
 }
@@ -94,7 +95,9 @@ func roleOf(c Candidate, a Answer) Role {
 	r := Role{Namespace: c.Namespace, Name: c.Name, Labelled: c.Label()}
 	obstacle := c.Obstacle(a).Text
 	if a.Err != nil {
-		r.Role, r.Reason, r.Problem = c.Label(), c.reason(), a.Err.Error()
+		r.Role = c.Label()
+		r.Reason = c.reason()
+		r.Problem = a.Err.Error()
 		r.Silent = c.IsSilent(a)
 		r.addReason(obstacle)
 		if apierrors.IsForbidden(a.Err) {
@@ -102,7 +105,10 @@ func roleOf(c Candidate, a Answer) Role {
 		}
 		return r
 	}
-	r.Answered, r.Role, r.State, r.Reason = true, a.Role, a.State, a.Reason
+	r.Answered = true
+	r.Role = a.Role
+	r.State = a.State
+	r.Reason = a.Reason
 	r.FinishForMs = a.FinishForMs
 	r.addReason(obstacle)
 	if c.TrialInterrupted() {
@@ -137,7 +143,9 @@ func (c Candidate) reason() string {
 func (l *Lock) setHolder(c Candidate, a Answer) {
 	switch {
 	case a.Err == nil && a.Active:
-		l.Holder, l.Since, l.FencingToken = c.ID(), &a.Since.Time, a.FencingToken
+		l.Holder = c.ID()
+		l.Since = &a.Since.Time
+		l.FencingToken = a.FencingToken
 	case a.Err != nil && c.Label() == annotations.RoleActive && l.Since == nil:
 		l.Holder = c.ID()
 		if since, err := time.Parse(time.RFC3339, c.Annotations[annotations.ActiveSince]); err == nil {
@@ -163,8 +171,8 @@ func (l *Lock) checkHolder() {
 func (l *Lock) isConfirmed(candidates []Candidate, answers []Answer) bool {
 	holder := slices.IndexFunc(candidates, func(c Candidate) bool { return c.ID() == l.Holder })
 	return l.Holder != "" && slices.ContainsFunc(answers, func(a Answer) bool {
-		return a.Err == nil && (a.Active || a.Holder == l.Holder ||
-			holder >= 0 && a.Holder != "" && candidates[holder].HasIdentity(a.Holder, answers[holder]))
+		namesHoldersPod := holder >= 0 && a.Holder != "" && candidates[holder].HasIdentity(a.Holder, answers[holder])
+		return a.Err == nil && (a.Active || a.Holder == l.Holder || namesHoldersPod)
 	})
 }
 
@@ -193,7 +201,8 @@ func NodesOf(answers []Answer) []NodeView {
 		for _, n := range a.Nodes {
 			at := slices.IndexFunc(nodes, func(v NodeView) bool { return v.Node == n.Name })
 			if at < 0 {
-				at, nodes = len(nodes), append(nodes, NodeView{Node: n.Name})
+				at = len(nodes)
+				nodes = append(nodes, NodeView{Node: n.Name})
 			}
 			nodes[at].Asked++
 			if n.OK {
