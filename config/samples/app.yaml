@@ -107,6 +107,10 @@ spec:
         readinessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 2
+        livenessProbe:
+          httpGet: {path: /healthz, port: http}
+          timeoutSeconds: 5
+          failureThreshold: 6
         resources:
           requests: {cpu: 50m, memory: 32Mi}
           limits: {memory: 32Mi}
