@@ -78,7 +78,7 @@ linux:
 
 .PHONY: test
 test: linux $(GOTESTSUM) ## Run the unit tests of every program, and the tests on real Redis
-	@hack/packages redis-server:redis-server gcc:gcc python3:python3
+	@hack/packages redis-server:redis-server gcc:build-essential python3:python3
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test all
 	@printf '\nLeft out (test/README.md has all suites):\n'; printf '  %-19s %s\n' \
 	  'make envtest' 'the core on envtest and Redis containers, and the rest of test/apiserver' \
@@ -92,7 +92,7 @@ test: linux $(GOTESTSUM) ## Run the unit tests of every program, and the tests o
 
 .PHONY: test-unit
 test-unit: linux $(GOTESTSUM) ## Run the unit tests and the tests in virtual time
-	@hack/packages gcc:gcc
+	@hack/packages gcc:build-essential
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test unit
 
 .PHONY: gate
@@ -105,7 +105,7 @@ test-slow: ## Run the checks that the gate leaves out, for hours (as root, with 
 
 .PHONY: test-integration
 test-integration: linux $(GOTESTSUM) ## Run the tests on real Redis
-	@hack/packages redis-server:redis-server gcc:gcc python3:python3
+	@hack/packages redis-server:redis-server gcc:build-essential python3:python3
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test integration
 
 .PHONY: test-load
@@ -115,7 +115,7 @@ test-load: linux $(GOTESTSUM) ## Test the library with 10 000 goroutines and 100
 
 .PHONY: test-interop
 test-interop: $(GOTESTSUM) ## Run the tests with other software: containers, other clients, PostgreSQL, other languages
-	@hack/packages redis-server:redis-server gcc:gcc psql:postgresql \
+	@hack/packages redis-server:redis-server gcc:build-essential psql:postgresql \
 	  python3:python3 node:nodejs npm:npm java:default-jdk-headless
 	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test interop
 
@@ -129,7 +129,7 @@ test-arm64: ## Run an election and a fail-over of the arm64 programs under qemu 
 
 .PHONY: envtest
 envtest: linux $(GOTESTSUM) ## Run the tests on envtest and Redis containers (needs Docker or root)
-	@hack/packages redis-server:redis-server gcc:gcc
+	@hack/packages redis-server:redis-server gcc:build-essential
 	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test envtest
 
 .PHONY: test-chart
