@@ -85,14 +85,15 @@ func (c candidate) startedAt() time.Time {
 // mayNeedApp reports whether only other containers keep a standby from taking over, and whether
 // these have run. Only a trial shows whether they work beside the app.
 func (c candidate) mayNeedApp() bool {
-	starts := func(s corev1.ContainerStatus) bool { return !s.Ready && lastEnd(s) == nil }
-	return c.contends() && c.app.ready && !slices.ContainsFunc(c.Status.ContainerStatuses, starts)
+	inFirstStart := func(s corev1.ContainerStatus) bool { return !s.Ready && lastEnd(s) == nil }
+	return c.contends() && c.app.ready && !slices.ContainsFunc(c.Status.ContainerStatuses, inFirstStart)
 }
 
 // earlyExit is how soon after its start a container exits if its port is in use.
 const earlyExit = time.Minute
 
-// lastEarlyExit returns the value of podlease.io/early-exit. Only a forwarder beside a command needs it.
+// lastEarlyExit returns the value of podlease.io/early-exit. A forwarder needs it to leave the app's port to another
+// container (rule 27). It takes that port only under podlease exec, so any other Pod keeps its value.
 func lastEarlyExit(pod *corev1.Pod) (at string) {
 	if !podview.RequiresCommand(pod) || pod.DeletionTimestamp != nil {
 		return pod.Annotations[annotations.EarlyExit]
@@ -101,7 +102,9 @@ func lastEarlyExit(pod *corev1.Pod) (at string) {
 	watched := strings.Split(injected.Verdicts.Always, ",")
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		other := s.Name != injected.App && slices.Contains(watched, s.Name)
-		if end := lastEnd(s); other && end != nil && end.FinishedAt.Sub(end.StartedAt.Time) <= earlyExit {
+		end := lastEnd(s)
+		exitedEarly := end != nil && end.FinishedAt.Sub(end.StartedAt.Time) <= earlyExit
+		if other && exitedEarly {
 			at = max(at, endTime(end))
 		}
 	}

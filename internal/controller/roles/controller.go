@@ -122,7 +122,8 @@ func (c *Controller) reconcile(ctx context.Context, l lock) (ctrl.Result, error)
 		s, incomplete := c.observe(ctx, e, pods, m)
 		s.rivals = rivals
 		next.requeue(s.plan.requeueAfter)
-		err = errors.Join(err, incomplete, c.write(ctx, s, func(cleared term) { m.lastCleared[e] = cleared }))
+		writeErr := c.write(ctx, s, func(cleared term) { m.lastCleared[e] = cleared })
+		err = errors.Join(err, incomplete, writeErr)
 	}
 	if err != nil {
 		return ctrl.Result{}, err

@@ -73,7 +73,7 @@ func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 	if passing.IsZero() { // an earlier release of podlease may have opened the gate
 		return open && c.gate.LastProbeTime.IsZero() && c.app.ready
 	}
-	early := u.trialLength() - u.minReady
+	readyAfter := u.trialLength() - u.minReady
 	switch {
 	case open:
 		return true
@@ -81,7 +81,7 @@ func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 		return false
 	}
 	canSpareOldPod := len(u.old) == 0 || len(u.fallbacks) > 1
-	return canSpareOldPod || early == 0 || p.lastedElseRequeue(passing, early)
+	return canSpareOldPod || readyAfter == 0 || p.lastedElseRequeue(passing, readyAfter)
 }
 
 func (p *planner) setGate(c candidate, open bool, reason string, passing time.Time) {

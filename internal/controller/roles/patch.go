@@ -95,7 +95,9 @@ func changePod(ctx context.Context, c client.Client, log logr.Logger, pod *corev
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return errOutdated
 	}
-	if _, verdict := ch.annotations[annotations.Unready]; verdict && len(ch.annotations) == 1 && ch.condition == nil {
+	_, changesUnready := ch.annotations[annotations.Unready]
+	changesOneAnnotation := len(ch.annotations) == 1 && ch.condition == nil
+	if changesUnready && changesOneAnnotation {
 		log = log.V(1) // each start of a Pod has these
 	}
 	if err == nil {

@@ -48,7 +48,8 @@ type plan struct {
 	interrupted map[types.UID]string      // the event about a new interruption
 	relieve     map[types.UID]string      // the name of the holder that a standby relieves
 	move        *move                     // nil if no Pod must step down
-	// floor is a priority below which all lowered Pods must rank.
+	// floor is a priority below which all lowered Pods must rank. It is 0, or the lowest priority if the Pod that
+	// must become active has had a failed start. Its sidecar then contends last, so an old standby would win.
 	floor int
 	// uncordoned are the Pods whose request to leave a cordoned node no longer applies.
 	uncordoned []types.UID

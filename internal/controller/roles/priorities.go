@@ -19,7 +19,8 @@ var lowered = map[string]int{
 }
 
 // priorityChanges returns the annotations that must change on each Pod. A Pod with a reason gets a
-// limit, and the user's priority stays as it is.
+// limit, and the user's priority stays as it is. Each limit counts from the lowest priority of these Pods, or from
+// plan.floor if that is lower.
 func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]string, floor int) map[types.UID]map[string]any {
 	for _, pod := range pods {
 		if !podview.Finished(pod) {
@@ -70,13 +71,15 @@ func usersAnnotation(pod *corev1.Pod) string {
 	case readsLimit(pod):
 		return present
 	}
-	if present == strconv.Itoa(max(limit, timing.LowestPriority)) {
+	writtenByController := present == strconv.Itoa(max(limit, timing.LowestPriority))
+	if writtenByController {
 		return pod.Annotations[annotations.SavedPriority]
 	}
 	return present // the user has changed it since
 }
 
-// ownPriority returns the priority of a Pod that is not lowered.
+// ownPriority returns the priority that the user has given the Pod: in the annotation, or else in the sidecar's
+// flags. A positive priority counts as 0.
 func ownPriority(pod *corev1.Pod) int {
 	for _, value := range []string{usersAnnotation(pod), podcache.StartPriority(pod)} {
 		if n, err := strconv.Atoi(value); err == nil && timing.Priority(n).Valid() {

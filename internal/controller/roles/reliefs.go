@@ -17,13 +17,19 @@ func (p *planner) planReliefs() {
 	}
 	for _, standby := range p.candidates {
 		holder := standby.waitedFor()
-		if holder != "" && standby.canTakeOver() && !slices.ContainsFunc(p.candidates, func(c candidate) bool {
-			// A Pod that waits for its own name has replaced the holder in a StatefulSet.
-			return c.Name == holder && c.waitedFor() != holder && p.mayStay(c)
-		}) {
+		if holder != "" && standby.canTakeOver() && !p.holderMayStay(holder) {
 			p.relieve[standby.UID] = holder
 		}
 	}
+}
+
+// holderMayStay reports whether the holder's Pod still exists, and may keep the role.
+func (p *planner) holderMayStay(name string) bool {
+	return slices.ContainsFunc(p.candidates, func(c candidate) bool {
+		// A Pod that waits for its own name has replaced the holder in a StatefulSet.
+		isHolder := c.Name == name && c.waitedFor() != name
+		return isHolder && p.mayStay(c)
+	})
 }
 
 // mayStay reports whether the Pod may keep the role if it has it. The Pod of a Job would lose its work,

@@ -70,7 +70,7 @@ func (p *planner) planUpdate(u update) {
 	}
 	if c, lost := u.lostTrial(); lost && state == commandNotTried {
 		mustMove = false
-		recorded := p.interrupt(u, c, termEnded)
+		recorded := p.recordInterruption(u, c, termEnded)
 		if recorded {
 			p.resetGates(u)
 		}
@@ -95,7 +95,8 @@ func (p *planner) planUpdate(u update) {
 		}
 	}
 	if len(u.fallbacks) > 0 {
-		p.lowerAll(slices.DeleteFunc(u.old, candidate.trusted), commandFailed)
+		untrusted := filter(u.old, func(c candidate) bool { return !c.trusted() })
+		p.lowerAll(untrusted, commandFailed)
 	}
 }
 
@@ -126,7 +127,7 @@ func (p *planner) handOver(u update, target candidate) {
 	m := move{cause: rollout, to: successors, repeat: u.interruptions + u.secondTrials,
 		why: fmt.Sprintf("Pod %s of the new revision %s can take over", target.Name, target.revision)}
 	if u.oldPodWonAgain(m) {
-		p.interrupt(u, target, neverActive)
+		p.recordInterruption(u, target, neverActive)
 		return
 	}
 	for _, c := range u.old {

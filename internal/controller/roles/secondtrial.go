@@ -29,11 +29,14 @@ func (u update) mayRepeat() bool { return len(u.old) > 0 && u.secondTrials == 0 
 // then counts as not tried.
 func (p *planner) planSecondTrial(u update) {
 	n := slices.IndexFunc(u.current, candidate.chosenToRepeat)
-	if _, oldWorks := u.oldHolder(); n < 0 || !oldWorks || !u.mayRepeat() {
+	_, oldWorks := u.oldHolder()
+	if n < 0 || !oldWorks || !u.mayRepeat() {
 		return
 	}
 	chosen := u.current[n]
-	if !p.lastedElseRequeue(chosen.trial.RepeatAt, 0) || chosen.app.ended == nil || !chosen.app.ready {
+	due := p.lastedElseRequeue(chosen.trial.RepeatAt, 0)
+	readyAgain := chosen.app.ended != nil && chosen.app.ready
+	if !due || !readyAgain {
 		return
 	}
 	// Other new Pods may have acquired the lease before an old one did, and have exited too. They come

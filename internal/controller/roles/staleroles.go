@@ -38,10 +38,11 @@ func (t term) restores(cleared term) bool {
 // Without them, the clocks of two machines decide. If these disagree so much that the controller
 // has cleared the holder's label, the holder restores it, which a dead sidecar cannot do.
 func (t term) follows(other, lastCleared term) bool {
+	comparableTokens := t.token != 0 && other.token != 0 && t.fencing == other.fencing
 	switch {
 	case t.nodes.Conflicts(other.nodes): // both labels may be true
 		return false
-	case t.token != 0 && other.token != 0 && t.fencing == other.fencing:
+	case comparableTokens:
 		return t.token > other.token
 	case t.since.IsZero() || other.since.IsZero() || other.restores(lastCleared):
 		return false

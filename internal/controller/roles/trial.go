@@ -80,9 +80,10 @@ func (p *planner) proves(u update, c candidate) bool {
 func (p *planner) passingSince(c candidate) time.Time {
 	started := c.startedAt()
 	says := c.sidecarReason()
+	passedSinceStart := !c.gate.LastProbeTime.Time.Before(started)
 	switch {
 	case started.IsZero(), says == annotations.AppNotReady:
-	case !c.gate.LastProbeTime.Time.Before(started):
+	case passedSinceStart:
 		return c.gate.LastProbeTime.Time
 	case says == annotations.AppReady, says == annotations.ProbePassed,
 		c.app.verdictAfter > 0 && p.lastedElseRequeue(started, c.app.verdictAfter):

@@ -152,8 +152,8 @@ func (u update) oldPodWonAgain(m move) bool {
 	})
 }
 
-// interrupt records an interruption as soon as its cause is known, and reports whether it has.
-func (p *planner) interrupt(u update, c candidate, cause interruption) bool {
+// recordInterruption records an interruption as soon as its cause is known, and reports whether it has.
+func (p *planner) recordInterruption(u update, c candidate, cause interruption) bool {
 	holder, _ := u.oldHolder()
 	if !p.lastedElseRequeue(holder.activeSince(), causeKnownAfter) {
 		return false
