@@ -90,11 +90,13 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 		return f.Reject("role-from", o.roleFrom, sidecarAllowed)
 	}
 	o.sidecarTimeout = sidecarTimeout
-	if f.Given("grace") || o.reportTo == "" {
+	reportsReadiness := o.reportTo != "" && !f.Given("grace") // the webhook gives --grace to all other probes
+	if !reportsReadiness {
 		o.reportTo = ""
 		o.startup = ""
 		o.startLimit = 0
 	}
+	hasCommand := f.Dash() == 0 && len(arguments) > 0 && arguments[0] != ""
 	switch {
 	case o.startupTimeout <= 0 || o.startupTimeout > 10*time.Minute:
 		return f.Reject("startup-timeout", o.startupTimeout.String(), probeTimeoutAllowed)
@@ -104,7 +106,7 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 		return f.Reject("start-limit", o.startLimit.String(), graceAllowed)
 	case o.grace < 0 || o.grace > 24*time.Hour:
 		return f.Reject("grace", o.grace.String(), graceAllowed)
-	case f.Dash() == 0 && len(arguments) > 0 && arguments[0] != "":
+	case hasCommand:
 		if len(o.headers) > 0 {
 			return f.Reject("header", o.headers[0], `no headers with a command, because only http:// and https:// have them`)
 		}

@@ -64,10 +64,10 @@ type driver struct {
 	events chan Event // from the tasks
 	tasks  sync.WaitGroup
 
-	processes  ProcessTree
-	main, gone <-chan struct{} // of processes; nil after their event
-	killed     bool            // the log says that the guard kills these processes
-	refused    bool            // the log says that the guard may not kill them
+	processes     ProcessTree
+	main, gone    <-chan struct{} // of processes; nil after their event
+	loggedKill    bool            // the log says that the guard kills these processes
+	loggedRefusal bool            // the log says that the guard may not kill them
 }
 
 // Run waits until the candidate is active, runs the command until it exits or the term ends, and
@@ -171,7 +171,7 @@ func (d *driver) call(ctx context.Context, e Effect, answer EventKind, ask func(
 		limited, cancel := context.WithTimeout(ctx, e.Limit)
 		defer cancel()
 		err := ask(limited)
-		if err == nil || answer == Done {
+		if err == nil || answer == Done { // after an error, Idle would be false: connections may be open
 			d.send(ctx, Event{Kind: answer, Err: err})
 		}
 	})
@@ -186,17 +186,17 @@ func (d *driver) launch(ctx context.Context, e Effect) {
 	d.processes = processes
 	d.main = processes.Main()
 	d.gone = processes.Gone()
-	d.killed = false
-	d.refused = false
+	d.loggedKill = false
+	d.loggedRefusal = false
 }
 
 func (d *driver) kill() {
 	switch err := d.processes.Kill(); {
-	case err != nil && !d.refused:
-		d.refused = true
+	case err != nil && !d.loggedRefusal:
+		d.loggedRefusal = true
 		d.Log.Error(err, "podlease exec may not kill the command: it keeps running")
-	case !d.killed:
+	case !d.loggedKill:
 		logging.Warn(d.Log, "killing the command's processes")
 	}
-	d.killed = true
+	d.loggedKill = true
 }

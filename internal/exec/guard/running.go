@@ -39,6 +39,8 @@ type command struct {
 	longestGap      time.Duration // between two steps since the last request that extended the permit
 }
 
+func (c *command) ownProcessRuns() bool { return c.orphansBy == 0 }
+
 func (m *StateMachine) launch(a Reply) {
 	m.phase = running
 	m.command = command{runID: a.RunID, forgetful: a.Forgetful, grace: a.Ending.Grace}
@@ -77,7 +79,8 @@ func (m *StateMachine) stepRunning(e Event) {
 		m.order(stopping.Idle, 0)
 	case Tick, Broken, Done: // without replies, the permit ends
 	}
-	if e.Kind == Replied && m.exits.asked() && !c.asked { // the deletion shows that an earlier signal was the kubelet's
+	justAsked := m.exits.asked() && !c.asked
+	if e.Kind == Replied && justAsked { // the deletion shows that an earlier signal was the kubelet's
 		m.holdConnections()
 	}
 	c.asked = m.exits.asked()
@@ -94,7 +97,7 @@ func (m *StateMachine) stepRunning(e Event) {
 
 func (m *StateMachine) killAt() time.Duration {
 	c := &m.command
-	if c.orphansBy != 0 {
+	if !c.ownProcessRuns() {
 		return min(c.orphansBy, c.permit.Schedule().Kill)
 	}
 	return c.permit.Schedule().Kill
@@ -141,7 +144,7 @@ func (m *StateMachine) applyReply(a Reply) {
 	case a.Active && a.Term != m.start.Term: // another candidate may have been active between the two terms
 		c.permit.Deadline = m.now
 		m.endTerm(m.causeOfReply(a), "the candidate has a new term")
-	case a.Active && !granted:
+	case a.Active && !granted: // the candidate remembers no permit for this request (rule 26)
 	case a.Active && !c.over:
 		c.extend(a)
 		c.longestGap = min(c.longestGap, m.now-a.Sent)
@@ -153,7 +156,7 @@ func (m *StateMachine) applyReply(a Reply) {
 			c.extendDeadline(a.Sent, a.HeldFor)
 		}
 		m.endTerm(m.causeOfReply(a), a.Reason)
-	case !c.over || finishing:
+	case !c.over || finishing: // the reply grants no grace period, so at most the stop budget is left
 		c.permit.Deadline = min(c.permit.Deadline, m.stopBudgetBegins()+c.permit.Budget)
 		m.endTerm(m.causeOfReply(a), a.Reason)
 	}
@@ -188,7 +191,7 @@ func (m *StateMachine) endTerm(why cause.Cause, reason string) {
 		return
 	}
 	c.over = true
-	c.interrupted = c.orphansBy == 0
+	c.interrupted = c.ownProcessRuns()
 	c.permit.Ends = min(c.permit.Ends, m.now)
 	c.cause = why
 	if c.interrupted {
@@ -213,7 +216,7 @@ func (m *StateMachine) pass(sig syscall.Signal) {
 // docs/architecture.md). Without an answer, the keeper delays the signal for as long as its
 // schedule allows.
 func (m *StateMachine) holdConnections() {
-	if c := &m.command; c.permit.Forwards && c.orphansBy == 0 {
+	if c := &m.command; c.permit.Forwards && c.ownProcessRuns() {
 		m.Log.Info("new connections wait, and the command's signal waits for the open ones", "term", m.start.Term)
 		m.emit(Effect{Kind: Hold, Start: m.start, Limit: c.permit.Budget})
 	}

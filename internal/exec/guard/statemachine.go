@@ -85,7 +85,8 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 	m.effects = m.effects[:0]
 	switch e.Kind {
 	case Signalled:
-		m.exits.noteSignal(receivedSignal{e.Signal, now, m.phase == running && m.command.orphansBy == 0})
+		whileRunning := m.phase == running && m.command.ownProcessRuns()
+		m.exits.noteSignal(receivedSignal{number: e.Signal, at: now, whileRunning: whileRunning})
 	case Replied:
 		m.exits.noteReply(now, e.Reply)
 	default:
@@ -120,7 +121,7 @@ func (m *StateMachine) emit(e Effect) { m.effects = append(m.effects, e) }
 func (m *StateMachine) commandGone(result Result, err error) {
 	c := &m.command
 	asked := m.exits.asked()
-	if errors.Is(err, ErrTooLate) && asked {
+	if errors.Is(err, ErrTooLate) && asked { // otherwise the guard would wait for the lease again, and not exit
 		result = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}
 		err = nil
 	}

@@ -72,8 +72,10 @@ func (m *StateMachine) endOfWait(e Event) *Effect {
 // It reports whether the reply denies the permit that the guard has asked for.
 func (m *StateMachine) waitingReply(a Reply) (refused bool) {
 	valid := a.Active && m.now < a.Sent+a.ValidFor
+	outdated := a.Sent < m.wait.lastStartEnded
+	forOtherStart := m.phase == asking && a.Start != m.start.Number
 	switch {
-	case a.Sent < m.wait.lastStartEnded, m.phase == asking && a.Start != m.start.Number:
+	case outdated, forOtherStart:
 	case valid && m.phase == waiting:
 		m.phase = asking
 		m.start = Start{Number: m.start.Number + 1, Term: a.Term}

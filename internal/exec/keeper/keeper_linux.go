@@ -91,7 +91,12 @@ func (k *keeper) run(l launch) error {
 		return err
 	}
 	stateMachine := stopping.New(stopping.Settings{Stop: k.Stop, Patience: bystanderPatience()})
-	for reported := (status{}); k.status.PID == 0 || reap(k.childChanged); reported = k.status {
+	for {
+		before := k.status
+		started := k.status.PID != 0
+		if started && !reap(k.childChanged) { // all processes have exited
+			return nil
+		}
 		for len(k.signals) > 0 {
 			k.noteSignal(<-k.signals)
 		}
@@ -104,8 +109,9 @@ func (k *keeper) run(l launch) error {
 				return err
 			}
 		}
-		alarm.Set(min(stateMachine.Wake(), k.followOrphans()))
-		if len(event.Orders) > 0 || k.status != reported {
+		orphansAt := k.signalOrphans()
+		alarm.Set(min(stateMachine.Wake(), orphansAt))
+		if len(event.Orders) > 0 || k.status != before {
 			k.guard.send(k.status)
 		}
 		select {
@@ -116,7 +122,6 @@ func (k *keeper) run(l launch) error {
 		case <-alarm.Rings():
 		}
 	}
-	return nil
 }
 
 func (k *keeper) do(e stopping.Effect, l launch) error {

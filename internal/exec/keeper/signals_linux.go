@@ -37,14 +37,17 @@ const receivedWithin = 2 * time.Second
 
 // passOn sends a signal, unless the command already has it.
 func (k *keeper) passOn(sig syscall.Signal) {
-	if !k.allGot(boottime.Now(), sig) {
+	if !k.consumeSignalToAll(boottime.Now(), sig) {
 		k.signal(sig)
 	}
 }
 
-// allGot reports whether a supervisor has sent the signal to all processes, and remembers that.
-func (k *keeper) allGot(now time.Duration, sig syscall.Signal) bool {
-	if at, ok := k.received[sig]; !ok || now > at+receivedWithin || !k.bystander.got(sig) {
+// consumeSignalToAll reports whether a supervisor has sent the signal to all processes. Each such signal counts once,
+// so the keeper passes the next one on.
+func (k *keeper) consumeSignalToAll(now time.Duration, sig syscall.Signal) bool {
+	at, received := k.received[sig]
+	keeperGot := received && now <= at+receivedWithin
+	if !keeperGot || !k.bystander.got(sig) {
 		return false
 	}
 	delete(k.received, sig)
@@ -95,8 +98,9 @@ func (k *keeper) signalGroup(sig syscall.Signal) (others []int) {
 	group := int(k.status.PID)
 	all := k.processes()
 	others = slices.DeleteFunc(all, func(pid int) bool { return groupOf(pid) == group })
-	// The kernel may give the number of an empty group to another process.
-	if !k.status.Exited || len(others) < len(all) || !procUsable() {
+	groupHasProcesses := !k.status.Exited || len(others) < len(all)
+	// The kernel may give the number of an empty group to another process. Without /proc, the list proves nothing.
+	if groupHasProcesses || !procUsable() {
 		_ = syscall.Kill(-group, sig)
 	}
 	return others
@@ -124,9 +128,9 @@ func (k *keeper) signalRest() {
 	k.withoutTERM = nil
 }
 
-// followOrphans sends SIGTERM to each group whose parent has exited, after a SIGTERM to the command's
-// own group. It returns when to look again, because the kernel does not report an adoption.
-func (k *keeper) followOrphans() time.Duration {
+// signalOrphans sends SIGTERM to a process of withoutTERM when the keeper has adopted it, or another one of its group
+// in that list. It returns when to look again, because the kernel does not report an adoption.
+func (k *keeper) signalOrphans() time.Duration {
 	orphaned := map[int]bool{}
 	for _, pid := range k.withoutTERM {
 		if statusField(pid, "PPid") == strconv.Itoa(os.Getpid()) {

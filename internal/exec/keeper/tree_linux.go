@@ -213,7 +213,8 @@ func (t *tree) check() {
 	}
 	t.order(stopping.NoAction)
 	if t.status.PID != 0 && !t.status.Exited {
-		t.warn(signalEach([]int{t.group()}, 0))
+		refused := signalEach([]int{t.group()}, 0) // signal 0 only checks the permission
+		t.warn(refused)
 	}
 }
 

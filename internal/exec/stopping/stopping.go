@@ -40,7 +40,8 @@ const (
 // Order is a message from the guard. It has a fixed size.
 type Order struct {
 	Schedule term.Schedule
-	// Asked says that the command has probably got the stop signal of its image from the kubelet.
+	// Asked says that the guard has passed on a signal to exit, and that the Pod is being deleted. That signal is
+	// probably the stop signal of the image, which the kubelet sends to the guard.
 	Asked  bool
 	Action Action
 	Signal int32
@@ -146,9 +147,9 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 		m.reportAt = now + reportInterval
 		m.emit(Report)
 	}
-	ends := !m.ended && now >= min(m.schedule.Refuse, m.schedule.Kill)
-	m.ended = m.ended || ends
-	if ends && !m.exited {
+	justEnded := !m.ended && now >= min(m.schedule.Refuse, m.schedule.Kill)
+	m.ended = m.ended || justEnded
+	if justEnded && !m.exited {
 		m.emit(Interrupt)
 	}
 	if now >= m.schedule.Kill {
@@ -163,7 +164,7 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 		m.follow(o)
 	}
 	m.askToExit()
-	if ends || e.Exited {
+	if justEnded || e.Exited {
 		m.emit(ContinueAll) // a stopped process cannot handle a signal
 	}
 	m.sendDue()
@@ -192,7 +193,8 @@ func (m *StateMachine) record(e Event) {
 // reschedule takes a new schedule. After the keeper has ended the term, only a guard that knows of
 // that end may give the command more time.
 func (m *StateMachine) reschedule(to term.Schedule) {
-	if m.ended && to.Refuse > m.schedule.Refuse {
+	guardMissedEnd := m.ended && to.Refuse > m.schedule.Refuse
+	if guardMissedEnd {
 		m.schedule.Kill = min(m.schedule.Kill, to.Kill)
 		return
 	}
@@ -235,7 +237,8 @@ func (m *StateMachine) pass(sig syscall.Signal, exits bool) {
 func (m *StateMachine) askToExit() {
 	gotOtherSignal := m.stop == askedOtherwise || m.askedByKubelet
 	waits := gotOtherSignal && m.now < m.schedule.SignalAll
-	if m.ended && m.stop <= askedOtherwise && !waits {
+	lacksStopSignal := m.stop <= askedOtherwise
+	if m.ended && lacksStopSignal && !waits {
 		m.stop = askedByKeeper
 		m.enqueue(m.Stop, true)
 	}
@@ -248,7 +251,9 @@ func (m *StateMachine) enqueue(sig syscall.Signal, exits bool) {
 	}
 	w := waitingSignal{sig: sig, due: m.now + min(m.Patience, (s.Kill-m.now)/10)}
 	if exits {
-		w.heldUntil = min(m.now, s.Refuse) + s.Signal - s.Refuse
+		// The signal waits for the open connections (rule 25). After the end of the term, that wait counts from the end.
+		forwarderWait := s.Signal - s.Refuse
+		w.heldUntil = min(m.now, s.Refuse) + forwarderWait
 	}
 	m.waiting = append(m.waiting, w)
 }
@@ -263,9 +268,10 @@ func (m *StateMachine) dueAt(w waitingSignal) time.Duration {
 }
 
 func (m *StateMachine) sendDue() {
-	for ; len(m.waiting) > 0 && m.dueAt(m.waiting[0]) <= m.now; m.waiting = m.waiting[1:] {
-		// After the command's own process has exited, SignalRest asks the others to exit.
+	for len(m.waiting) > 0 && m.dueAt(m.waiting[0]) <= m.now {
 		sig := m.waiting[0].sig
+		m.waiting = m.waiting[1:]
+		// After the command's own process has exited, SignalRest asks the others to exit.
 		leftToSignalRest := m.exited && (sig == m.Stop || sig == syscall.SIGTERM)
 		if !leftToSignalRest {
 			m.effects = append(m.effects, Effect{Kind: Signal, Signal: sig})
