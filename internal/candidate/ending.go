@@ -106,8 +106,8 @@ func (m *StateMachine) finishes(a Actor) bool {
 // such a Pod retires, and its sidecar has no --grace-period: the app gets only the stop budget.
 func (m *StateMachine) stepsDownOnDelete() bool { return m.orders.retired && m.settings.Grace == 0 }
 
-// awaitsContainers reports whether only the end of the Pod's containers can stop the app, because
-// Kubernetes restarts no container of a deleted Pod.
+// awaitsContainers reports whether only the end of the Pod's containers can stop the app. Under on-loss: restart, the
+// sidecar otherwise stops the app by its own exit, but Kubernetes restarts no container of a deleted Pod.
 func (m *StateMachine) awaitsContainers() bool {
 	return m.settings.Restarts && m.Ending().Deleted() && !m.stepsDownOnDelete()
 }

@@ -279,8 +279,9 @@ func validAddress(address string) bool {
 var labelKey = regexp.MustCompile(`^([a-z0-9]([a-z0-9.-]*[a-z0-9])?/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 
 func validLabelKey(key string) bool {
-	slash := strings.IndexByte(key, '/')
-	return slash <= 253 && len(key)-slash-1 <= 63 && labelKey.MatchString(key)
+	prefixLength := strings.IndexByte(key, '/') // -1 without a prefix
+	name := key[prefixLength+1:]
+	return prefixLength <= 253 && len(name) <= 63 && labelKey.MatchString(key)
 }
 
 func (c *Config) checkPod(f *settings.Flags) error {

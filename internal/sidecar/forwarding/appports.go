@@ -13,7 +13,7 @@ type appPorts struct {
 	left  bool
 }
 
-func (a *appPorts) ordered(o protocol.Order, s state) {
+func (a *appPorts) recordOrder(o protocol.Order, s state) {
 	switch {
 	case o.Standby, o.Stopping && !s.Active(): // after a drain, the same term may resume
 		*a = appPorts{shares: a.shares}
@@ -22,7 +22,7 @@ func (a *appPorts) ordered(o protocol.Order, s state) {
 	}
 }
 
-func (a *appPorts) reported(r protocol.Report) {
+func (a *appPorts) recordReport(r protocol.Report) {
 	a.shares = r.Shares
 	// The forwarder leaves the ports before it answers the order.
 	if a.term != "" && r.Order >= a.order {

@@ -53,7 +53,8 @@ type reply struct {
 }
 
 func newDirectory(locker *redlock.Locker, lock string) *directory {
-	opt, size := locker.Options(), locker.Size()
+	opt := locker.Options()
+	size := locker.Size()
 	d := &directory{
 		key: opt.KeyPrefix + lock + addressSuffix, timeout: opt.NodeTimeout,
 		replies: make(chan reply, 16*size), entries: make([]entry, size),
@@ -70,7 +71,9 @@ func formatHolder(h protocol.Holder) string { return h.IP.String() + " " + h.Ter
 func parseHolder(value string) (protocol.Holder, bool) {
 	fields := strings.SplitN(value, " ", 4)
 	ip, err := netip.ParseAddr(fields[0])
-	if err != nil || ip.Zone() != "" || len(fields) < 3 || max(len(fields[1]), len(fields[2])) > maxFieldLength {
+	validIP := err == nil && ip.Zone() == ""
+	hasTermAndSecret := len(fields) >= 3 && max(len(fields[1]), len(fields[2])) <= maxFieldLength
+	if !validIP || !hasTermAndSecret {
 		return protocol.Holder{}, false
 	}
 	return protocol.Holder{IP: ip, Term: fields[1], Secret: fields[2]}, true
@@ -93,11 +96,12 @@ func (d *directory) publish(value string) {
 
 // refresh sends the requests that are due, and returns the time until the next ones.
 func (d *directory) refresh(now time.Duration, seeking bool) time.Duration {
-	op, interval := redlock.OpProbe, refreshInterval
+	op := redlock.OpProbe
 	if d.own != "" {
 		op = redlock.OpTake
 		seeking = !d.published() // the clients of standbys may wait for the address
 	}
+	interval := refreshInterval
 	if seeking {
 		interval = urgentInterval
 	}

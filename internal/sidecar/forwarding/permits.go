@@ -167,7 +167,10 @@ func (p *Permits) appPorts(s state) protocol.AppPorts {
 }
 
 // Ready lets new connections reach the app for the rest of this term. They prefer to wait until warmAt.
-func (p *Permits) Ready(term string, warmAt time.Duration) { p.readyTerm, p.warmAt = term, warmAt }
+func (p *Permits) Ready(term string, warmAt time.Duration) {
+	p.readyTerm = term
+	p.warmAt = warmAt
+}
 
 // SetUnready says whether the app wants no new clients.
 func (p *Permits) SetUnready(unready bool) { p.unready = unready }
@@ -258,7 +261,8 @@ func (p *Permits) Disconnect() {
 // The number of an order comes from the clock, so a report for the sidecar's previous process
 // confirms nothing.
 func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) protocol.Order {
-	last, term := p.sent.Permit, s.term()
+	last := p.sent.Permit
+	term := s.term()
 	// A longer permit for a silent forwarder would only delay the hand-over.
 	silent := term != "" && term == last.Term && p.report.Order < p.granted
 	p.endHold(now, s)
@@ -269,7 +273,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 		Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace, AppPorts: p.appPorts(s),
 		Unready: p.unready,
 	}
-	p.ports.ordered(p.sent, s)
+	p.ports.recordOrder(p.sent, s)
 	if term == "" {
 		return p.sent
 	}
@@ -303,7 +307,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 func (p *Permits) Receive(now time.Duration, report protocol.Report) {
 	p.report = report
 	p.heard = now
-	p.ports.reported(report)
+	p.ports.recordReport(report)
 	// A report for an earlier order confirms nothing, because the last permit may still arrive.
 	if !report.Passing && report.Order >= p.granted {
 		p.grantedUntil = 0

@@ -55,7 +55,7 @@ type Commands interface { //nolint:interfacebloat // all that podlease exec repo
 	Hold(id string) (end func(), ok bool)
 	// Probed gets a result of podlease exec probe.
 	Probed(result probe.Result)
-	// Started reports whether the container's startup probe has passed in the present term.
+	// Started reports whether the container's probe of this kind has passed in the present term.
 	Started(container string, kind probe.Kind) bool
 	// Starting returns nil when the command of this term can listen at its ports.
 	Starting(ctx context.Context, term string) error

@@ -54,7 +54,7 @@ type reason struct {
 	refused     bool          // an admission policy has refused the last write
 }
 
-// due returns how long to wait before the next write.
+// due records the candidate's present reason, and returns how long to wait before the next write.
 func (r *reason) due(l election.Leadership) time.Duration {
 	if next := reasonKeyOf(l); next != r.current {
 		if r.current == r.published {

@@ -75,7 +75,8 @@ func (r *Recorder) Run(ctx context.Context) {
 	// The sidecar ends right after its release, so ctx itself would cancel the event LeaderReleased.
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })
+	defer stop()
 	for {
 		select {
 		case e := <-r.queue:
@@ -99,7 +100,7 @@ func (r *Recorder) flush(ctx context.Context) {
 }
 
 func (r *Recorder) send(ctx context.Context, e datedEvent) {
-	if !r.allowed() {
+	if !r.spendAllowance() {
 		r.log.V(1).Info("event dropped: too many events recently", "kind", e.Kind)
 		return
 	}
@@ -108,8 +109,8 @@ func (r *Recorder) send(ctx context.Context, e datedEvent) {
 	}
 }
 
-// allowed applies the rate limit, as a token bucket.
-func (r *Recorder) allowed() bool {
+// spendAllowance applies the rate limit, as a token bucket. It reports whether an event was left.
+func (r *Recorder) spendAllowance() bool {
 	now := time.Now()
 	r.eventsLeft = min(eventBurst, r.eventsLeft+float64(now.Sub(r.filled))/float64(eventInterval))
 	r.filled = now
@@ -123,9 +124,13 @@ func (r *Recorder) allowed() bool {
 // record increases the count of an earlier event, or creates one if the earlier one differs or has
 // expired.
 func (r *Recorder) record(ctx context.Context, e datedEvent) error {
-	if l, ok := r.last[e.Kind]; ok && l.message == e.Message && e.at.Sub(l.at) < repeatWithin {
-		err := r.count(ctx, l, e)
-		if refusal := apiserver.Refused(err); refusal == nil || refusal.Code != http.StatusNotFound {
+	earlier, found := r.last[e.Kind]
+	repeats := found && earlier.message == e.Message && e.at.Sub(earlier.at) < repeatWithin
+	if repeats {
+		err := r.increaseCount(ctx, earlier, e)
+		refusal := apiserver.Refused(err)
+		expired := refusal != nil && refusal.Code == http.StatusNotFound
+		if !expired {
 			return err
 		}
 	}
@@ -145,7 +150,7 @@ func (r *Recorder) create(ctx context.Context, e datedEvent) error {
 	return err
 }
 
-func (r *Recorder) count(ctx context.Context, l recorded, e datedEvent) error {
+func (r *Recorder) increaseCount(ctx context.Context, l recorded, e datedEvent) error {
 	l.count++
 	err := r.api.Do(ctx, apiserver.Request{
 		Method: http.MethodPatch, Path: append(r.path(), l.name),

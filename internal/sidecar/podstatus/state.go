@@ -169,6 +169,14 @@ func (c *deletionCost) confirm(sent string, answer podMetadata) {
 	ours := c.value == "" || c.value == annotations.ActiveCost
 	// If the reply does not have the value that was sent, another program changes it. Then the sidecar
 	// must not send it again and again.
-	accepted := sent == costKeep || (sent == costRemove) == (c.value == "")
+	var accepted bool
+	switch sent {
+	case costKeep:
+		accepted = true
+	case costRemove:
+		accepted = c.value == ""
+	default:
+		accepted = c.value != ""
+	}
 	c.foreign = !ours || !accepted
 }

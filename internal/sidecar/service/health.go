@@ -24,9 +24,11 @@ func newApp(opt *config.Config) *workload.Health {
 	return workload.NewHealth(cfg)
 }
 
-// newStanding returns nil if there are neither annotations nor probes to follow.
+// newStanding returns nil if there are no annotations, probes or forwarder to follow.
 func (s *sidecar) newStanding() *succession.Driver {
-	if s.opt.AppProbe == nil && s.opt.PodinfoDir == "" && !s.opt.RequireCommand && !s.opt.Forward {
+	hasProbes := s.opt.AppProbe != nil || s.opt.RequireCommand
+	hasAnnotations := s.opt.PodinfoDir != ""
+	if !hasProbes && !hasAnnotations && !s.opt.Forward {
 		return nil
 	}
 	if s.opt.RequireCommand {

@@ -29,15 +29,16 @@ func (s *sidecar) installExec(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), config.StartLimit) // SIGTERM is no failure
 	defer cancel()
 	program := filepath.Join(filepath.Dir(self), "podlease-exec")
-	have, copyErr := checksum(path)
-	if copyErr == nil {
+	have, err := checksum(path)
+	hasCopy := err == nil
+	if hasCopy {
 		if want, err := checksum(program); err == nil && have == want {
 			return nil
 		}
 	}
 	install := exec.CommandContext(ctx, program, "install", "--", path) //nolint:gosec // a program of this image
 	switch out, err := install.CombinedOutput(); {
-	case err != nil && copyErr == nil: // a full disk must not stop a restarted sidecar
+	case err != nil && hasCopy: // a full disk must not stop a restarted sidecar
 		logging.Warn(s.log, "podlease exec not replaced: the app keeps the present copy",
 			"path", path, "reason", fmt.Sprintf("%v: %s", err, bytes.TrimSpace(out)))
 	case err != nil:

@@ -43,7 +43,7 @@ type sidecar struct {
 	kubernetes *kubernetes       // nil if the role is not published
 	locker     *redlock.Locker
 	candidate  *election.Candidate
-	standing   *succession.Driver    // nil if there are neither annotations nor probes
+	standing   *succession.Driver    // nil without annotations, probes and a forwarder
 	forwarder  *forwarding.Forwarder // nil without --forward
 
 	status, control, forwarderSocket net.Listener

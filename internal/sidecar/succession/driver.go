@@ -183,7 +183,8 @@ func (d *Driver) readPod() {
 
 // apply passes each changed decision to the candidate, except a step-down: see endTerm.
 func (d *Driver) apply(s standing) {
-	c, before := d.cfg.Candidate, d.applied
+	c := d.cfg.Candidate
+	before := d.applied
 	d.applied = s
 	if s.rank != before.rank {
 		d.cfg.Log.Info("priority changed", "from", before.rank, "to", s.rank)

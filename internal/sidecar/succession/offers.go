@@ -53,7 +53,8 @@ type round struct {
 }
 
 func newOffers(locker *redlock.Locker, name string) *offers {
-	opt, nodes := locker.Options(), make([]redlock.Node, locker.Size())
+	opt := locker.Options()
+	nodes := make([]redlock.Node, locker.Size())
 	for i := range nodes {
 		nodes[i] = locker.Node(i)
 	}

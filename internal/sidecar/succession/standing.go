@@ -105,7 +105,8 @@ type stateMachine struct {
 // decide answers three questions, each with one switch.
 func (m *stateMachine) decide(now time.Duration, f facts) (s standing) {
 	asked, place := m.record(now, f)
-	s.advice = m.forwarding.advise(m.readiness.advise(now, f), f, m.readiness.ranked)
+	byReadiness := m.readiness.advise(now, f)
+	s.advice = m.forwarding.advise(byReadiness, f, m.readiness.ranked)
 	s.relief = m.relief.advise(now, f)
 	s.yield = s.yield || s.relief.yield
 	s.leavePorts = m.forwarding != nil && m.others.mayNeedPorts(now, f.pod)

@@ -148,7 +148,8 @@ func (h *Health) Run(ctx context.Context) {
 
 // waitForNext waits until the next check is due. It returns false if ctx ends first.
 func (h *Health) waitForNext(ctx context.Context, began time.Time) bool {
-	soonest, latest := min(hurryInterval, h.cfg.Interval), h.cfg.Interval-time.Since(began)
+	soonest := min(hurryInterval, h.cfg.Interval)
+	latest := h.cfg.Interval - time.Since(began)
 	timer := time.NewTimer(soonest)
 	defer timer.Stop()
 	select {

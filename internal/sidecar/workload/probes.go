@@ -135,18 +135,19 @@ func (p *Probes) record(e *entry, succeeds bool) {
 		if succeeds && lasted >= e.PassFor() {
 			e.passed = true
 		}
-	case succeeds:
+	case succeeds: // on a standby
 		e.failsAsStandby = false
 		// A proxy may notice the end of the command late, so an earlier success proves nothing.
 		if now.Sub(p.ranAt) >= e.Lag() {
 			e.passed = true
 		}
-	default:
+	default: // on a standby, a probe that has never passed may only need the command
 		e.failsAsStandby = e.passed && lasted >= e.FailFor()
 	}
 }
 
-// Started reports whether a probe of the container has passed in the present term.
+// Started reports whether a probe of the container has passed in the present term. podlease exec probe asks
+// about the startup probe for --startup-command, and about the readiness probe for --start-limit.
 func (p *Probes) Started(container string, kind probe.Kind) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,7 +157,8 @@ func (p *Probes) Started(container string, kind probe.Kind) bool {
 	})
 }
 
-// Failing reports whether the container's latest readiness probe in the present term has failed.
+// Failing reports whether the container's latest readiness probe in the present term has failed. It stands in
+// for Health.Failing if only the kubelet can run the probe.
 func (p *Probes) Failing(container string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
