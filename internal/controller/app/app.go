@@ -217,7 +217,8 @@ func (a *app) addControllers(t *term) error {
 	if err != nil {
 		return err
 	}
-	c, role := a.manager.GetClient(), a.File.RoleLabel
+	c := a.manager.GetClient()
+	role := a.File.RoleLabel
 	events := a.manager.GetEventRecorder(config.Program)
 	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, Machines: a.machines, RoleLabel: role,
 		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: namespaces.MayUse}, Events: events,

@@ -36,7 +36,8 @@ func (a *app) connect() error {
 		return fmt.Errorf("configure the connection to the API server: %w", err)
 	}
 	a.rest.UserAgent = config.Program + "/" + a.version
-	a.rest.QPS, a.rest.Burst = 100, 200
+	a.rest.QPS = 100
+	a.rest.Burst = 200
 	a.live, err = client.New(a.rest, client.Options{Scheme: a.scheme})
 	if err != nil {
 		return fmt.Errorf("create a client for the API server: %w", err)

@@ -18,7 +18,8 @@ import (
 
 // addNamespaces adds the caches that the webhooks and all terms share.
 func (a *app) addNamespaces() error {
-	a.bindings, a.quorums = map[string]cache.Cache{}, map[string]tenants.QuorumAccess{}
+	a.bindings = map[string]cache.Cache{}
+	a.quorums = map[string]tenants.QuorumAccess{}
 	a.caches = append(a.caches, kindCache{a.manager.GetCache(), &corev1.Namespace{}})
 	var err error
 	for _, role := range []string{tenants.SidecarRole, tenants.LeasesRole} {

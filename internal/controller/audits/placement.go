@@ -66,9 +66,10 @@ func (p *Placement) check(ctx context.Context) error {
 	byName := map[string]*corev1.Pod{}
 	for i := range list.Items {
 		pod := &list.Items[i]
-		if r, ok := placement.RedisPod(pod.Namespace, pod.Name, pod.Spec.NodeName, pod.Labels); ok &&
-			pod.DeletionTimestamp == nil {
-			pods, byName[pod.Name] = append(pods, r), pod
+		placed, isRedis := placement.RedisPod(pod.Namespace, pod.Name, pod.Spec.NodeName, pod.Labels)
+		if isRedis && pod.DeletionTimestamp == nil {
+			pods = append(pods, placed)
+			byName[pod.Name] = pod
 		}
 	}
 	p.report(placement.Find(pods), byName)

@@ -15,7 +15,8 @@ import (
 // cleanNodes writes the valid lists of nodes in the form that every sidecar reads.
 func (c *File) cleanNodes() {
 	for name, q := range c.Quorums {
-		q.Nodes, q.SameAs = cleaned(q.Nodes), cleaned(q.SameAs)
+		q.Nodes = cleaned(q.Nodes)
+		q.SameAs = cleaned(q.SameAs)
 		c.Quorums[name] = q
 	}
 }

@@ -49,7 +49,8 @@ func (c *Controller) WatchHeartbeats(mgr ctrl.Manager) error {
 	if err != nil {
 		return fmt.Errorf("create a client for the Leases of machines: %w", err)
 	}
-	c.leases.client, c.leases.log = coordination.Leases(corev1.NamespaceNodeLease), c.Log
+	c.leases.client = coordination.Leases(corev1.NamespaceNodeLease)
+	c.leases.log = c.Log
 	return mgr.Add(&c.leases)
 }
 
@@ -71,7 +72,8 @@ func (c *Controller) scan(ctx context.Context, queue workqueue.TypedRateLimiting
 }
 
 func (c *Controller) reconcile(ctx context.Context, node string) (ctrl.Result, error) {
-	last, now := c.leases.of(node), time.Now()
+	last := c.leases.of(node)
+	now := time.Now()
 	switch last.state(now) {
 	case unknown, lost:
 		return ctrl.Result{}, nil
@@ -146,7 +148,9 @@ func (c *Controller) witnesses(ctx context.Context, pod *corev1.Pod) (out []*cor
 	}
 	pods, err := podcache.PodsOf(ctx, c.Cached, election)
 	for _, other := range pods {
-		if w := c.candidate(other); w.holds() || w.serves() && len(out) < mostWitnesses {
+		witness := c.candidate(other)
+		hasRoom := len(out) < mostWitnesses
+		if witness.holds() || (witness.serves() && hasRoom) {
 			out = append(out, other)
 		}
 	}

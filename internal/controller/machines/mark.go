@@ -69,8 +69,10 @@ func (c *Controller) markNotReady(ctx context.Context, pod *corev1.Pod) error {
 	patch := client.StrategicMergeFrom(pod.DeepCopy(), client.MergeFromWithOptimisticLock{})
 	for i := range pod.Status.Conditions {
 		if ready := &pod.Status.Conditions[i]; ready.Type == corev1.PodReady {
-			ready.Status, ready.LastTransitionTime = corev1.ConditionFalse, metav1.Now()
-			ready.Reason, ready.Message = annotations.MachineSilent, message
+			ready.Status = corev1.ConditionFalse
+			ready.LastTransitionTime = metav1.Now()
+			ready.Reason = annotations.MachineSilent
+			ready.Message = message
 		}
 	}
 	err := c.Live.Status().Patch(ctx, pod, patch)

@@ -48,10 +48,13 @@ func (c *Controller) Of(pod *corev1.Pod) Status {
 }
 
 func statusOf(pod *corev1.Pod, last heartbeat, now time.Time) Status {
-	machine, stranded := last.state(now), podview.Stranded(pod)
+	machine := last.state(now)
+	stranded := podview.Stranded(pod)
+	strandedByKubernetes := stranded && !marked(pod)
+	showsGivenUp := pod.DeletionTimestamp != nil || strandedByKubernetes
 	m := Status{Silent: machine.missing() || stranded, LastSilence: last.silence}
 	switch {
-	case machine == lost, machine == silent && (pod.DeletionTimestamp != nil || stranded && !marked(pod)):
+	case machine == lost, machine == silent && showsGivenUp:
 		m.GivenUp = last.at // this time has passed for each caller, whenever it has read its clock
 	case machine == silent: // Kubernetes leaves no trace on a Pod that was unready before
 		m.GivenUp = last.at.Add(2 * last.duration)

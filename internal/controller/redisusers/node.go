@@ -57,10 +57,15 @@ func NewNode(address string) (*Node, error) {
 		options.Dialer = n.dialTLS(options.TLSConfig)
 	}
 	options.CredentialsProvider = func() (user, password string) { return Controller, n.login.Load().password }
-	options.Protocol, options.DisableIdentity = 2, true
-	options.PoolSize, options.MaxRetries, options.DialerRetries = 1, -1, 1
-	options.ConnMaxIdleTime = -1
-	options.DialTimeout, options.ReadTimeout, options.WriteTimeout = callTimeout, callTimeout, callTimeout
+	options.Protocol = 2
+	options.DisableIdentity = true
+	options.PoolSize = 1
+	options.MaxRetries = -1 // none
+	options.DialerRetries = 1
+	options.ConnMaxIdleTime = -1 // no limit
+	options.DialTimeout = callTimeout
+	options.ReadTimeout = callTimeout
+	options.WriteTimeout = callTimeout
 	options.ContextTimeoutEnabled = true
 	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	n.client = redis.NewClient(options)

@@ -142,8 +142,10 @@ func line(name, rules string) string { return "user " + name + " " + rules + "\n
 
 // Size returns how many bytes a namespace needs in the file during a rotation of the passwords.
 func (l Locks) Size(namespace string) int {
-	name, key := NameFor(namespace), []byte{0}
-	return len(line(name, rules(Keys{Present: key, Previous: key}, name, l.rights(namespace))))
+	name := NameFor(namespace)
+	anyKey := []byte{0}
+	duringRotation := Keys{Present: anyKey, Previous: anyKey}
+	return len(line(name, rules(duringRotation, name, l.rights(namespace))))
 }
 
 // Namespaces returns the namespaces that have a user in the file.

@@ -54,7 +54,8 @@ func (q quorumPods) crowded() (pods []*corev1.Pod) {
 	var placed []placement.Pod
 	byName := map[string]*corev1.Pod{}
 	for _, pod := range q.pods {
-		placed, byName[pod.Name] = append(placed, placement.Pod{Name: pod.Name, Node: pod.Spec.NodeName}), pod
+		placed = append(placed, placement.Pod{Name: pod.Name, Node: pod.Spec.NodeName})
+		byName[pod.Name] = pod
 	}
 	for _, shared := range placement.Find(placed) {
 		pods = append(pods, byName[shared.Name])

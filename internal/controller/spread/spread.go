@@ -61,6 +61,7 @@ func (s *Spreader) Start(ctx context.Context) error {
 	return nil
 }
 
+// check evicts at most one Redis Pod that shares its machine with another one.
 func (s *Spreader) check(ctx context.Context) (err error) {
 	q := quorumPods{set: &appsv1.StatefulSet{}}
 	err = s.Live.Get(ctx, s.StatefulSet, q.set)
@@ -71,7 +72,9 @@ func (s *Spreader) check(ctx context.Context) (err error) {
 		return err
 	}
 	crowded := q.crowded()
-	if q.scheduled() && len(crowded) < s.failed.crowded {
+	// A Pod that waits for a machine is not crowded, but may still land beside another one.
+	placementImproved := q.scheduled() && len(crowded) < s.failed.crowded
+	if placementImproved {
 		s.failed = attempts{}
 	}
 	if len(crowded) == 0 || !q.settled() || s.failed.pauses(time.Now()) {
@@ -92,7 +95,7 @@ func (s *Spreader) check(ctx context.Context) (err error) {
 		return err
 	}
 	evicted, err := s.evict(ctx, pod, targets[0])
-	if evicted {
+	if evicted { // it counts as failed until a later check sees a better placement
 		s.failed = s.failed.with(len(crowded), targets, time.Now())
 	}
 	return err
@@ -103,7 +106,8 @@ func (s *Spreader) podsOf(ctx context.Context, set *appsv1.StatefulSet) (pods []
 	if err != nil {
 		return nil, fmt.Errorf("read the selector of StatefulSet %s: %w", set.Name, err)
 	}
-	list, selected := &corev1.PodList{}, client.MatchingLabelsSelector{Selector: selector}
+	list := &corev1.PodList{}
+	selected := client.MatchingLabelsSelector{Selector: selector}
 	if err := s.Live.List(ctx, list, client.InNamespace(set.Namespace), selected); err != nil {
 		return nil, fmt.Errorf("list the Pods of StatefulSet %s: %w", set.Name, err)
 	}
@@ -114,7 +118,8 @@ func (s *Spreader) podsOf(ctx context.Context, set *appsv1.StatefulSet) (pods []
 }
 
 func (s *Spreader) usableMachines(ctx context.Context, pod *corev1.Pod) (map[string]machine, error) {
-	usable, selected := map[string]machine{}, client.MatchingLabels(pod.Spec.NodeSelector)
+	usable := map[string]machine{}
+	selected := client.MatchingLabels(pod.Spec.NodeSelector)
 	for next := ""; ; {
 		var page corev1.NodeList
 		if err := s.Live.List(ctx, &page, selected, client.Limit(pageSize), client.Continue(next)); err != nil {

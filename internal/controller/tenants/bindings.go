@@ -47,6 +47,7 @@ func (n *Namespaces) bind(ctx context.Context, namespace, role string, pods []in
 		wait, err := n.writeBinding(ctx, key, binding, byAccount, lacking)
 		return n.reportRefusal(pods, wait, err)
 	}
+	// The controller may not write this binding, so a user must correct it.
 	for _, account := range lacking {
 		missing := missingBinding(key, account, exists)
 		if otherRole {

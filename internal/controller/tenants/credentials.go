@@ -77,7 +77,8 @@ func (q QuorumAccess) source(ctx context.Context, quorum string) (*corev1.Secret
 
 // provided reads a Secret that a user creates.
 func (q QuorumAccess) provided(ctx context.Context, namespace, quorum string) (*corev1.Secret, error) {
-	secret, key := &corev1.Secret{}, copyKey(namespace, quorum)
+	secret := &corev1.Secret{}
+	key := copyKey(namespace, quorum)
 	err := q.Copies.Get(ctx, key, secret)
 	if apierrors.IsNotFound(err) {
 		return nil, &MissingError{
@@ -103,7 +104,9 @@ func copyKey(namespace, quorum string) types.NamespacedName {
 func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string, pods []injectedPod) (time.Duration,
 	error) {
 	q := n.Quorums[quorum]
-	if q.Copies == nil || q.Sources != nil && q.Source == copyKey(namespace, quorum) {
+	needsCredentials := q.Copies != nil
+	copyIsSource := q.Sources != nil && q.Source == copyKey(namespace, quorum)
+	if !needsCredentials || copyIsSource {
 		return 0, nil
 	}
 	if len(pods) == 0 {
@@ -122,7 +125,8 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 		return n.removeSecret(ctx, namespace, quorum)
 	}
 	n.grace.used(copyKey(namespace, quorum).String())
-	if q.Users == nil && q.Sources == nil {
+	createdByUser := q.Users == nil && q.Sources == nil
+	if createdByUser {
 		_, err = q.provided(ctx, namespace, quorum)
 	} else {
 		err = n.writeSecret(ctx, namespace, quorum)
@@ -149,7 +153,8 @@ func (q QuorumAccess) credentials(ctx context.Context, namespace, quorum string)
 }
 
 func (n *Namespaces) writeSecret(ctx context.Context, namespace, quorum string) error {
-	q, key := n.Quorums[quorum], copyKey(namespace, quorum)
+	q := n.Quorums[quorum]
+	key := copyKey(namespace, quorum)
 	data, err := q.credentials(ctx, namespace, quorum)
 	if err != nil || data == nil {
 		return err
@@ -186,21 +191,23 @@ func (n *Namespaces) writeSecret(ctx context.Context, namespace, quorum string) 
 // removeSecret removes the credentials of a namespace that does not use the quorum, once the grace
 // period is over. It returns the rest of the grace period.
 func (n *Namespaces) removeSecret(ctx context.Context, namespace, quorum string) (time.Duration, error) {
-	q, key := n.Quorums[quorum], copyKey(namespace, quorum)
+	q := n.Quorums[quorum]
+	key := copyKey(namespace, quorum)
 	current := &corev1.Secret{}
 	err := q.Copies.Get(ctx, key, current)
 	if client.IgnoreNotFound(err) != nil {
 		return 0, fmt.Errorf("read Secret %s: %w", key, err)
 	}
-	exists := err == nil && current.Labels[managedBy] == managedByValue
-	if !exists && (q.Users == nil || !q.Users.Has(namespace)) {
-		n.grace.used(key.String())
+	hasOwnSecret := err == nil && current.Labels[managedBy] == managedByValue
+	hasCredentials := hasOwnSecret || (q.Users != nil && q.Users.Has(namespace))
+	if !hasCredentials {
+		n.grace.used(key.String()) // there is nothing to remove, so no grace period runs
 		return 0, nil
 	}
 	if wait := n.grace.unused(key.String()); wait > 0 {
 		return wait, nil
 	}
-	if exists {
+	if hasOwnSecret {
 		err := n.Client.Delete(ctx, current,
 			client.Preconditions{UID: &current.UID, ResourceVersion: &current.ResourceVersion})
 		if client.IgnoreNotFound(err) != nil {

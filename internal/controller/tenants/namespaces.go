@@ -151,7 +151,8 @@ func (n *Namespaces) MayUse(ctx context.Context, namespace, quorum string) (bool
 	if selector == nil || selector.Empty() {
 		return true, nil
 	}
-	found, key := &corev1.Namespace{}, types.NamespacedName{Name: namespace}
+	found := &corev1.Namespace{}
+	key := types.NamespacedName{Name: namespace}
 	err := n.Client.Get(ctx, key, found)
 	if apierrors.IsNotFound(err) { // the cache may not have a new namespace yet
 		err = n.Live.Get(ctx, key, found)
@@ -205,7 +206,8 @@ func (n *Namespaces) reconcile(ctx context.Context, namespace string) (ctrl.Resu
 		case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 			err = nil
 		case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
-			wait, err = staleRetry, nil
+			wait = staleRetry
+			err = nil
 		}
 		errs = append(errs, err)
 		requeueAfter = soonest(requeueAfter, wait)
@@ -220,7 +222,7 @@ func (n *Namespaces) reconcile(ctx context.Context, namespace string) (ctrl.Resu
 
 // soonest returns the shorter wait. Zero means that there is nothing to wait for.
 func soonest(a, b time.Duration) time.Duration {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
 	return a

@@ -59,7 +59,8 @@ func (u *RedisUsers) load(ctx context.Context) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, namespace := range redisusers.Namespaces(secret.Data[usersFile]) {
-		u.wanted[namespace], u.given[namespace] = true, true
+		u.wanted[namespace] = true
+		u.given[namespace] = true
 	}
 	u.loaded = true
 	return nil

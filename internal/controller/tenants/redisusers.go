@@ -219,7 +219,9 @@ func (u *RedisUsers) update(ctx context.Context) (size int, err error) {
 func (u *RedisUsers) choose() map[string]bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	size, given := 0, map[string]bool{}
+	size := 0
+	given := map[string]bool{}
+	// Namespaces with a user come first. Otherwise a new one could take their room in the file.
 	for _, had := range []bool{true, false} {
 		for _, namespace := range slices.Sorted(maps.Keys(u.wanted)) {
 			if u.given[namespace] == had {
@@ -290,7 +292,8 @@ func (u *RedisUsers) logChange(node string, err error) {
 // publish makes the credentials available, and sends the namespaces whose credentials have changed.
 func (u *RedisUsers) publish(ctx context.Context, keys quorumKeys, given map[string]bool) {
 	u.mu.Lock()
-	before, same := u.given, keys.equal(u.keys)
+	before := u.given
+	sameKeys := keys.equal(u.keys)
 	if !keys.Equal(u.keys.Keys) {
 		u.rotatedAt = time.Time{}
 		if len(keys.Previous) > 0 {
@@ -300,11 +303,12 @@ func (u *RedisUsers) publish(ctx context.Context, keys quorumKeys, given map[str
 	var changed []string
 	for namespace, fits := range given {
 		had, decided := before[namespace]
-		if unchanged := same && decided && had == fits; !unchanged {
+		if unchanged := sameKeys && decided && had == fits; !unchanged {
 			changed = append(changed, namespace)
 		}
 	}
-	u.given, u.keys = given, keys // from here on, Remove changes given too
+	u.given = given // from here on, Remove changes given too
+	u.keys = keys
 	u.mu.Unlock()
 	for _, namespace := range changed {
 		select {

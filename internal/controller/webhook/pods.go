@@ -188,7 +188,8 @@ func withAccess(ctx context.Context, quorums Quorums, settings injection.Setting
 // name of the Job.
 func (p *Pods) withJob(ctx context.Context, req podplan.Request, pod *corev1.Pod) (podplan.Request, error) {
 	name := podview.OwningJob(pod)
-	if name == "" || pod.Annotations[annotations.Lock] != "" && !podsettings.IsSet(pod.Annotations, annotations.RunID) {
+	needsJob := pod.Annotations[annotations.Lock] == "" || podsettings.IsSet(pod.Annotations, annotations.RunID)
+	if name == "" || !needsJob {
 		return req, nil
 	}
 	job := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"}}

@@ -33,6 +33,7 @@ func namesOfQuantities() quantityNames {
 	return names
 }
 
+// add collects the JSON names of the quantities in t, and in all types that t contains.
 func (q quantityNames) add(t reflect.Type, seen map[reflect.Type]bool) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		t = t.Elem()
@@ -101,7 +102,8 @@ func inspect(review []byte, allowed int) error {
 func advance(levels []level, token json.Token) ([]level, error) {
 	top := &levels[len(levels)-1]
 	if key, ok := token.(string); ok && top.object && !top.hasKey {
-		top.key, top.hasKey = fold(key), true
+		top.key = fold(key)
+		top.hasKey = true
 		return levels, nil
 	}
 	switch token {
@@ -123,5 +125,6 @@ func advance(levels []level, token json.Token) ([]level, error) {
 // include reports whether the current value is a quantity.
 func (q quantityNames) include(levels []level) bool {
 	top := levels[len(levels)-1]
-	return q.single[top.key] || len(levels) > 1 && top.object && q.maps[levels[len(levels)-2].key]
+	inMapOfQuantities := len(levels) > 1 && top.object && q.maps[levels[len(levels)-2].key]
+	return q.single[top.key] || inMapOfQuantities
 }

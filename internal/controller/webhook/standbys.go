@@ -43,7 +43,8 @@ func (s *Standbys) Handle(ctx context.Context, req admission.Request) admission.
 	if err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: %w", err))
 	}
-	write.Stored, write.Written = write.Stored.InjectedOnlyIf(s.Injected), write.Written.InjectedOnlyIf(s.Injected)
+	write.Stored = write.Stored.InjectedOnlyIf(s.Injected)
+	write.Written = write.Written.InjectedOnlyIf(s.Injected)
 	log := s.Log.WithValues("kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name)
 	replicas, findings := write.Decide()
 	written := write.Written.Replicas

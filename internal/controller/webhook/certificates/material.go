@@ -60,7 +60,8 @@ func (m material) renewed(now time.Time, life Lifetimes, names []string) (materi
 		if err != nil {
 			return nil, false, err
 		}
-		next[certificateKey], next[privateKey] = certificate, key
+		next[certificateKey] = certificate
+		next[privateKey] = key
 	}
 	return next, !maps.EqualFunc(m, next, bytes.Equal), nil
 }
@@ -85,13 +86,15 @@ func (m material) signer(now time.Time, life Lifetimes) (*authority, error) {
 		if next, err = newAuthority(now, life.Authority); err != nil {
 			return nil, err
 		}
-		m[nextKey], m[nextSigningKey] = next.pem, next.keyPEM
+		m[nextKey] = next.pem
+		m[nextSigningKey] = next.keyPEM
 	}
 	return ca, nil
 }
 
 func (m material) use(ca *authority) {
-	m[authorityKey], m[signingKey] = ca.pem, ca.keyPEM
+	m[authorityKey] = ca.pem
+	m[signingKey] = ca.keyPEM
 	delete(m, nextKey)
 	delete(m, nextSigningKey)
 }

@@ -206,7 +206,8 @@ func (r *Renewer) serve(pair *tls.Certificate, text []byte) {
 		return
 	}
 	if served != nil && !bytes.Equal(r.pending, text) {
-		r.pending, r.pendingSince = text, r.now()
+		r.pending = text
+		r.pendingSince = r.now()
 	}
 	if served != nil && r.now().Sub(r.pendingSince) < settle {
 		return

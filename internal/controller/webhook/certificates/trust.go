@@ -58,7 +58,7 @@ func (r *Renewer) trust(ctx context.Context, object client.Object, wanted []*x50
 func update(object client.Object, wanted []*x509.Certificate, now time.Time, overlap time.Duration) bool {
 	since, err := time.Parse(time.RFC3339, object.GetAnnotations()[supersededAt])
 	marked := err == nil
-	over := marked && !now.Before(since.Add(overlap))
+	overlapEnded := marked && !now.Before(since.Add(overlap))
 	changed, extra := false, false
 	for _, b := range bundles(object) {
 		have := parseBundle(*b)
@@ -67,13 +67,14 @@ func update(object client.Object, wanted []*x509.Certificate, now time.Time, ove
 		if incoming {
 			marked = false // each new authority starts the overlap again
 		}
-		if incoming || !over {
+		if incoming || !overlapEnded {
 			want = withValid(wanted, have, now)
 		}
 		extra = extra || len(want) > len(wanted)
 		// Ignore the order. Otherwise two replicas would undo each other's changes.
 		if lacksAny(have, want) || lacksAny(want, have) {
-			*b, changed = encodeBundle(want), true
+			*b = encodeBundle(want)
+			changed = true
 		}
 	}
 	return markSuperseded(object, marked, extra, now) || changed
