@@ -55,7 +55,8 @@ func (g *Guard) Do(token uint64, write func() error) error {
 	g.writing.Lock()
 	defer g.writing.Unlock()
 	greatest := g.greatest.Load()
-	if token < greatest || token == greatest && g.OncePerTerm {
+	repeatsTerm := token == greatest && g.OncePerTerm
+	if token < greatest || repeatsTerm {
 		return &StaleError{Token: token, Greatest: greatest}
 	}
 	g.greatest.Store(token)

@@ -86,7 +86,8 @@ func OpenNodes(configs []redisnode.Config, opt redlock.Options) (locker *redlock
 		if err != nil {
 			return nil, err
 		}
-		nodes[i], opened = node, append(opened, node)
+		nodes[i] = node
+		opened = append(opened, node)
 	}
 	return redlock.New(nodes, opt)
 }
@@ -106,7 +107,8 @@ func withDefaults(opt redlock.Options) (redlock.Options, error) {
 			given[s] = *field
 		}
 	}
-	times, v := given.Times(), given.Check()
+	times := given.Times()
+	v := given.Check()
 	if times.StopBudget < 0 && os.Getenv(timing.UnsafeVariable) == "1" {
 		v = given.CheckAllowingUnsafe()
 	}

@@ -86,8 +86,8 @@ func (c *clients) oldestOfBusiest() *conn {
 	}
 	var busiest []*conn
 	for _, conns := range c.open {
-		more := len(conns) - len(busiest)
-		if more > 0 || more == 0 && conns[0].number < busiest[0].number {
+		asBusyButOlder := len(conns) == len(busiest) && conns[0].number < busiest[0].number
+		if len(conns) > len(busiest) || asBusyButOlder {
 			busiest = conns
 		}
 	}

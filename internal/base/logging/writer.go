@@ -107,10 +107,12 @@ func (w *Writer) next() (line []byte, ok bool) {
 	defer w.mu.Unlock()
 	if len(w.queue) == 0 {
 		close(w.drained)
-		w.queue, w.drained = nil, nil
+		w.queue = nil
+		w.drained = nil
 		return nil, false
 	}
-	line, w.queue = w.queue[0], w.queue[1:]
+	line = w.queue[0]
+	w.queue = w.queue[1:]
 	w.queued -= len(line)
 	return line, true
 }
@@ -124,7 +126,8 @@ func (w *Writer) written(err error) (log logr.Logger, missing uint64) {
 	case err != nil:
 		w.dropped++
 	case len(w.queue) == 0:
-		missing, w.reported = w.dropped-w.reported, w.dropped
+		missing = w.dropped - w.reported
+		w.reported = w.dropped
 	}
 	return w.log, missing
 }

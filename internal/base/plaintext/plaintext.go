@@ -85,7 +85,8 @@ func Redact(s string) string {
 		if strings.ContainsAny(s[:at], "=?#") { // the @ may be a part of the password
 			return shown + "…"
 		}
-		shown, s = shown+"…@", s[at+1:]
+		shown += "…@"
+		s = s[at+1:]
 	}
 	kept := location.FindString(s)
 	if len(kept) == len(s) || wrongPort.MatchString(s) {

@@ -82,7 +82,8 @@ func (c *Commands) Replied(s Start, activeTerm string) (restart bool) {
 	}
 	p := &c.permits[i]
 	restart = activeTerm != "" && activeTerm == p.termBefore
-	p.termBefore, p.interrupted = "", p.interrupted || activeTerm == ""
+	p.termBefore = ""
+	p.interrupted = p.interrupted || activeTerm == ""
 	p.term = activeTerm
 	if p.interrupted {
 		p.term = ""
@@ -114,7 +115,8 @@ func (c *Commands) permitOf(now time.Duration, s Start) *permit {
 	case i < 0 && len(c.permits) == maxPrograms:
 		return nil
 	case i < 0:
-		i, c.permits = len(c.permits), append(c.permits, permit{Start: s})
+		i = len(c.permits)
+		c.permits = append(c.permits, permit{Start: s})
 	case c.permits[i].Number < s.Number:
 		c.permits[i] = permit{Start: s, termBefore: c.permits[i].term}
 	}

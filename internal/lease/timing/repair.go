@@ -13,7 +13,11 @@ const longestAdvice = 24 * time.Hour
 func (g Given) repair() Given {
 	kept := Given{}
 	for s, d := range g {
-		if s == Quarantine || s != TTL && (Given{s: d}).withTTL(longestAdvice).violation() == nil {
+		if s == TTL {
+			continue
+		}
+		alone := Given{s: d}
+		if s == Quarantine || alone.withTTL(longestAdvice).violation() == nil {
 			kept[s] = d
 		}
 	}
@@ -34,7 +38,8 @@ func (g Given) repair() Given {
 	if !fits(ttl) {
 		return nil
 	}
-	repaired, changes := kept.withTTL(ttl), Given{}
+	repaired := kept.withTTL(ttl)
+	changes := Given{}
 	for _, s := range allSettings {
 		d := repaired.Times().Of(s)
 		isSet := g.Has(s) || repaired.Has(s)
@@ -50,8 +55,9 @@ func (g Given) repair() Given {
 func (g Given) withTTL(ttl time.Duration) Given {
 	g = maps.Clone(g)
 	g[TTL] = ttl
-	short := g[Quarantine] != 0 && g[Quarantine] < ttl
-	if short || ttl > LongTTL && !g.Has(Quarantine) {
+	tooShort := g[Quarantine] != 0 && g[Quarantine] < ttl
+	missing := ttl > LongTTL && !g.Has(Quarantine)
+	if tooShort || missing {
 		g[Quarantine] = max(ttl+time.Second, DefaultQuarantine)
 	}
 	return g

@@ -53,9 +53,11 @@ func (r Reasons) WithLock(paused bool) Reasons {
 	switch {
 	case paused == r.Lock:
 	case paused:
-		r.Lock, r.Own = true, annotations.True
+		r.Lock = true
+		r.Own = annotations.True
 	default:
-		r.Lock, r.Own = false, annotations.False
+		r.Lock = false
+		r.Own = annotations.False
 	}
 	return r
 }
@@ -69,7 +71,8 @@ func (r Reasons) Annotations() map[string]string {
 		want[annotations.LockPaused] = annotations.True
 	}
 	if r.borrows() {
-		want[annotations.Paused], want[annotations.SavedPaused] = annotations.True, cmp.Or(r.Own, annotations.False)
+		want[annotations.Paused] = annotations.True
+		want[annotations.SavedPaused] = cmp.Or(r.Own, annotations.False)
 	}
 	return want
 }

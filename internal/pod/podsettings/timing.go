@@ -72,7 +72,8 @@ func (p *parser) refuseTime(t timing.Times, s timing.Setting, message string) {
 	}
 	value, own := p.Annotations[keyOf(s)]
 	if !own {
-		value, message = t.Of(s).String(), message+"; this value is a default: set the annotation, or correct the chart"
+		value = t.Of(s).String()
+		message += "; this value is a default: set the annotation, or correct the chart"
 	}
 	p.errs = append(p.errs, field.Invalid(p.at(keyOf(s)), value, message))
 }

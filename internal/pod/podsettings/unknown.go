@@ -65,13 +65,15 @@ func unknown(kind, name string) string {
 
 // Nearest returns the most similar key that users write.
 func Nearest(name string) string {
-	best, least := annotations.Inject, len(name)+len(annotations.Inject)
+	best := annotations.Inject
+	least := len(name) + len(annotations.Inject)
 	for _, k := range table {
 		if k.Author == Podlease {
 			continue
 		}
 		if d := Distance(strings.ToLower(name), k.Name); d < least {
-			best, least = k.Name, d
+			best = k.Name
+			least = d
 		}
 	}
 	return best
@@ -92,7 +94,8 @@ func Distance(a, b string) int {
 				cost = 0
 			}
 			next := min(row[j+1]+1, row[j]+1, diagonal+cost)
-			diagonal, row[j+1] = row[j+1], next
+			diagonal = row[j+1]
+			row[j+1] = next
 		}
 	}
 	return row[len(b)]

@@ -33,11 +33,14 @@ func SpecOf(c *corev1.Container, p *corev1.Probe) probe.Spec {
 	s := probe.Spec{StartupSeconds: StartupSeconds(c)}
 	if p != nil {
 		s.URL, s.Headers = TargetOf(c, p.ProbeHandler)
-		s.InitialDelaySeconds, s.PeriodSeconds, s.TimeoutSeconds = p.InitialDelaySeconds, p.PeriodSeconds, p.TimeoutSeconds
-		s.SuccessThreshold, s.FailureThreshold = p.SuccessThreshold, p.FailureThreshold
-		if own := p.TimeoutSeconds - WrapperSeconds; IsWrapped(p.ProbeHandler) &&
-			slices.Contains(p.Exec.Command, TimeoutFlag(own)) {
-			s.TimeoutSeconds = own
+		s.InitialDelaySeconds = p.InitialDelaySeconds
+		s.PeriodSeconds = p.PeriodSeconds
+		s.TimeoutSeconds = p.TimeoutSeconds
+		s.SuccessThreshold = p.SuccessThreshold
+		s.FailureThreshold = p.FailureThreshold
+		unwrappedTimeout := p.TimeoutSeconds - WrapperSeconds
+		if IsWrapped(p.ProbeHandler) && slices.Contains(p.Exec.Command, TimeoutFlag(unwrappedTimeout)) {
+			s.TimeoutSeconds = unwrappedTimeout
 		}
 	}
 	if s.TimeoutSeconds == 1 { // the default, which a wrapped probe always spells out
@@ -89,7 +92,9 @@ func TargetOf(c *corev1.Container, h corev1.ProbeHandler) (address string, heade
 func httpAddress(c *corev1.Container, get *corev1.HTTPGetAction) string {
 	u := url.URL{Scheme: "http", Path: get.Path}
 	if parsed, err := url.Parse(get.Path); err == nil {
-		u.Path, u.RawPath, u.RawQuery = cmp.Or(parsed.Path, "/"), parsed.RawPath, parsed.RawQuery
+		u.Path = cmp.Or(parsed.Path, "/")
+		u.RawPath = parsed.RawPath
+		u.RawQuery = parsed.RawQuery
 	}
 	switch {
 	case get.Scheme == corev1.URISchemeHTTPS:

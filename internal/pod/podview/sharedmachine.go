@@ -23,8 +23,9 @@ type SharedMachine struct {
 // knows that.
 func FindSharedMachine(pods []*corev1.Pod, roleLabel string) (s SharedMachine, found bool) {
 	pods = slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool {
-		return p.Spec.NodeName == "" || p.DeletionTimestamp != nil || Finished(p) ||
-			p.Annotations[annotations.Paused] == annotations.True || p.Annotations[annotations.Copy] == annotations.CopyStandby
+		ends := p.DeletionTimestamp != nil || Finished(p)
+		paused := p.Annotations[annotations.Paused] == annotations.True
+		return p.Spec.NodeName == "" || ends || paused || p.Annotations[annotations.Copy] == annotations.CopyStandby
 	})
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) })
 	for _, p := range pods {

@@ -69,7 +69,9 @@ func Unready(pod *corev1.Pod) string {
 	always := strings.Split(status.Verdicts.Always, ",")
 	var unready []string
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if !s.Ready && (slices.Contains(always, s.Name) || s.Name == status.Verdicts.AfterRestart && s.RestartCount > 0) {
+		probedAndRestarted := s.Name == status.Verdicts.AfterRestart && s.RestartCount > 0
+		sidecarMustKnow := slices.Contains(always, s.Name) || probedAndRestarted
+		if !s.Ready && sidecarMustKnow {
 			unready = append(unready, s.Name)
 		}
 	}

@@ -17,7 +17,8 @@ import (
 // a copy of the program, and each probe starts it. The request has only one string, and the
 // response only one number.
 func (t Target) checkGRPC(ctx context.Context) error {
-	address, service := t.url.Host, strings.TrimPrefix(t.url.Path, "/")
+	address := t.url.Host
+	service := strings.TrimPrefix(t.url.Path, "/")
 	transport, scheme := t.transport()
 	defer transport.CloseIdleConnections()
 	resp, err := callGRPC(ctx, transport, scheme+"://"+address, service)

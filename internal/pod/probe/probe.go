@@ -48,7 +48,7 @@ func Parse(target string, headers []string) (Target, error) {
 		return t, err
 	case "tcp", "grpc", "grpcs":
 		hasPath := u.Path != "" && u.Path != "/"
-		if !isHostPort(u) || u.Scheme == "tcp" && hasPath {
+		if !isHostPort(u) || (u.Scheme == "tcp" && hasPath) {
 			return Target{}, fmt.Errorf("%q: %w", target, ErrTarget)
 		}
 		if len(headers) > 0 {
@@ -70,7 +70,8 @@ var ErrLocal = errors.New("want " + LocalAllowed)
 // Pod.
 func ParseLocal(target string, headers []string) (Target, error) {
 	t, err := Parse(target, headers)
-	if errors.Is(err, ErrTarget) || err == nil && !isLoopback(t.url.Hostname()) {
+	remote := err == nil && !isLoopback(t.url.Hostname())
+	if errors.Is(err, ErrTarget) || remote {
 		return Target{}, fmt.Errorf("%q: %w", target, ErrLocal)
 	}
 	return t, err
@@ -123,7 +124,9 @@ func (t Target) Check(ctx context.Context) error {
 	if t.isForwarder() { // it has taken the port during the check
 		return errForwarder
 	}
-	if status, ok := errors.AsType[*StatusError](err); err == nil || ok && status.code >= http.StatusInternalServerError {
+	status, hasStatus := errors.AsType[*StatusError](err)
+	serverError := hasStatus && status.code >= http.StatusInternalServerError
+	if err == nil || serverError {
 		return err
 	}
 	loopbackErr := t.check(ctx)

@@ -232,7 +232,7 @@ func (c Client) send(ctx context.Context, method, path string, want ...int) (*ht
 
 func parseDocument(body []byte) (Document, error) {
 	var d Document
-	if err := json.Unmarshal(body, &d); err != nil || d.Lock == "" && d.Role == "" {
+	if err := json.Unmarshal(body, &d); err != nil || (d.Lock == "" && d.Role == "") {
 		return Document{}, fmt.Errorf("the reply %.80q is not a leadership document", body)
 	}
 	return d, nil
