@@ -19,13 +19,15 @@ func (w Workload) lostCapabilities(Cluster) []podplan.Finding {
 	if !w.Exec || w.App == nil || w.App.SecurityContext == nil || w.App.SecurityContext.Capabilities == nil {
 		return nil
 	}
-	own, pod := w.App.SecurityContext, cmp.Or(w.Pod.Spec.SecurityContext, &corev1.PodSecurityContext{})
+	own := w.App.SecurityContext
+	pod := cmp.Or(w.Pod.Spec.SecurityContext, &corev1.PodSecurityContext{})
 	nonRoot := *cmp.Or(own.RunAsNonRoot, pod.RunAsNonRoot, new(false)) ||
 		*cmp.Or(own.RunAsUser, pod.RunAsUser, new(int64)) != 0
 	lost := slices.DeleteFunc(slices.Clone(own.Capabilities.Add), func(c corev1.Capability) bool {
 		return c == "NET_BIND_SERVICE" && slices.Contains(pod.Sysctls, lowPorts)
 	})
-	if !nonRoot || *cmp.Or(own.AllowPrivilegeEscalation, new(true)) || len(lost) == 0 {
+	mayEscalate := *cmp.Or(own.AllowPrivilegeEscalation, new(true))
+	if !nonRoot || mayEscalate || len(lost) == 0 {
 		return nil
 	}
 	return found(

@@ -28,7 +28,8 @@ type Result struct {
 // Check injects the sidecar into a trial Pod of the workload, and checks the workload and the objects
 // beside it. The check at apply, adopt and doctor all get their findings here.
 func Check(w Workload, settings injection.Settings, c Cluster, audience Audience) Result {
-	c.Minor, c.RoleLabel = settings.KubernetesMinor, settings.RoleLabel
+	c.Minor = settings.KubernetesMinor
+	c.RoleLabel = settings.RoleLabel
 	request := w.request()
 	request.LimitRanges = within(w.Namespace, c.LimitRanges)
 	w.trial = injection.Inject(c.withDefaults(w.Pod), request, settings)
@@ -45,7 +46,8 @@ func CheckOffline(w Workload, c Cluster, audience Audience) Result {
 		}),
 		KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool", Quorums: map[string]injection.QuorumSettings{},
 	}
-	settings.RoleLabel, settings.RestartAllContainers = c.RoleLabel, true
+	settings.RoleLabel = c.RoleLabel
+	settings.RestartAllContainers = true
 	for _, name := range settings.Installation.Quorums {
 		settings.Quorums[name] = injection.QuorumSettings{Nodes: []string{"redis"}}
 	}
@@ -60,7 +62,8 @@ func CheckPod(pod *corev1.Pod, c Cluster) []Finding {
 // Findings runs the catalogue for an audience. Outside [Check], it makes no trial injection, and
 // omits what needs one.
 func (w Workload) Findings(c Cluster, audience Audience) (out []Finding) {
-	reached, said := exists, map[string]bool{}
+	said := map[string]bool{}
+	reached := exists
 	switch {
 	case w.trial.Pod != nil:
 		reached = injected
@@ -73,7 +76,8 @@ func (w Workload) Findings(c Cluster, audience Audience) (out []Finding) {
 		}
 		for _, f := range r.check(w, c) {
 			if !said[f.String()] { // the trial repeats some findings as its warnings
-				out, said[f.String()] = append(out, r.rate(f)), true
+				out = append(out, r.rate(f))
+				said[f.String()] = true
 			}
 		}
 	}

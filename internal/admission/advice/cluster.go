@@ -71,5 +71,9 @@ func within[T metav1.Object](namespace string, objects []T) (found []T) {
 
 // NeedsServices reports whether the webhook should read the Services beside the workload.
 func (w Workload) NeedsServices() bool {
-	return w.Forwards() || w.gated() || w.WantsSidecar() && len(w.unobeyed(Cluster{})) > 0
+	if w.Forwards() || w.gated() {
+		return true
+	}
+	// Without a mode, a Service that selects the role may be all that obeys the lease.
+	return w.WantsSidecar() && len(w.unobeyed(Cluster{})) > 0
 }

@@ -67,8 +67,8 @@ func (w Workload) reachesStandbys(c Cluster) []podplan.Finding {
 			metricsBesideForwarder := w.Forwards() && w.isForMetrics(s, p)
 			return !metricsBesideForwarder
 		}
-		if w.selectedBy(s, c) && s.Spec.Selector[c.roleLabel()] == "" && s.Spec.ClusterIP != corev1.ClusterIPNone &&
-			slices.ContainsFunc(s.Spec.Ports, direct) {
+		selectsStandbys := w.selectedBy(s, c) && s.Spec.Selector[c.roleLabel()] == ""
+		if selectsStandbys && s.Spec.ClusterIP != corev1.ClusterIPNone && slices.ContainsFunc(s.Spec.Ports, direct) {
 			out = append(out, w.standbysRefuse("Service "+s.Name, c)...)
 		}
 	}
@@ -94,8 +94,11 @@ func (w Workload) serviceHints(c Cluster) []podplan.Finding {
 
 // Listens reports whether the app has a port.
 func (w Workload) Listens() bool {
-	c := w.App
-	return c != nil && (len(c.Ports) > 0 || c.ReadinessProbe != nil && c.ReadinessProbe.Exec == nil)
+	if w.App == nil {
+		return false
+	}
+	probesPort := w.App.ReadinessProbe != nil && w.App.ReadinessProbe.Exec == nil
+	return len(w.App.Ports) > 0 || probesPort
 }
 
 func (w Workload) standbysAreReadyAndIdle() bool { return w.JobSpec == nil && w.Exec && !w.Gated }

@@ -93,7 +93,8 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 // forwardHints says what the forwarder needs from objects that the review cannot see, such as
 // NetworkPolicies and future Services.
 func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
-	hasService, needed := len(w.Services(c)) > 0, c.NeededPorts(w.Outline)
+	hasService := len(w.Services(c)) > 0
+	needed := c.NeededPorts(w.Outline)
 	for _, r := range w.Routes {
 		var forClients []string
 		for _, port := range needed {
@@ -109,13 +110,15 @@ func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 		if hasService || r.Sharing == podplan.Shared {
 			continue
 		}
-		remedy, may := fmt.Sprintf("use targetPort %q or %d", r.Name, r.Listen), "would"
+		remedy := fmt.Sprintf("use targetPort %q or %d", r.Name, r.Listen)
+		verb := "would"
 		if r.Sharing == podplan.SharedIfAllowed {
-			remedy, may = lowPortRemedy(r), "may"
+			remedy = lowPortRemedy(r)
+			verb = "may"
 		}
 		out = append(out, found(remedy,
 			"podlease sees no Service of this %s yet, and one with targetPort %d %s bypass the forwarder",
-			w.Kind, r.App, may)...)
+			w.Kind, r.App, verb)...)
 	}
 	return out
 }

@@ -31,10 +31,10 @@ func IgnoresReadiness(s *corev1.Service, readiness string) bool {
 		Exposed map[string]struct{} `json:"exposed_ports"`
 	}
 	gke := set["cloud.google.com/neg-status"] != "" ||
-		json.Unmarshal([]byte(set["cloud.google.com/neg"]), &neg) == nil && len(neg.Exposed) > 0
+		(json.Unmarshal([]byte(set["cloud.google.com/neg"]), &neg) == nil && len(neg.Exposed) > 0)
 	ipTargets := set[aws+"nlb-target-type"] == "ip" || set[aws+"type"] == "nlb-ip" ||
 		set["alb.ingress.kubernetes.io/target-type"] == "ip"
-	return gke || ipTargets && readiness == annotations.ReadinessGate
+	return gke || (ipTargets && readiness == annotations.ReadinessGate)
 }
 
 // ignoredReadiness finds a load balancer that also sends clients to unready standbys. That is no
@@ -87,8 +87,9 @@ func (w Workload) hidesProbe(c *corev1.Container, s *corev1.Service) bool {
 	if _, named := podplan.NamedPort(w.Pod, target.StrVal); target.Type == intstr.String && named != nil {
 		port = named.ContainerPort
 	}
-	return w.Exec && c == w.App && leadsTo(w.Outline, s, port) ||
-		slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return r.App == port && leadsTo(w.Outline, s, r.Listen) })
+	becomesCommand := w.Exec && c == w.App && leadsTo(w.Outline, s, port)
+	separates := func(r podplan.Route) bool { return r.App == port && leadsTo(w.Outline, s, r.Listen) }
+	return becomesCommand || slices.ContainsFunc(w.Routes, separates)
 }
 
 // namedHealthPort finds a health check that the AWS Load Balancer Controller refuses for IP targets:

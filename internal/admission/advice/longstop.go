@@ -21,10 +21,11 @@ func (w Workload) longStop(Cluster) []podplan.Finding {
 		w.Pod.Annotations[annotations.OnDelete] == annotations.OnDeleteStepDown {
 		return nil
 	}
-	grace, deadline := int64(corev1.DefaultTerminationGracePeriodSeconds), int64(defaultProgressDeadline)
+	grace := int64(corev1.DefaultTerminationGracePeriodSeconds)
 	if s := w.Pod.Spec.TerminationGracePeriodSeconds; s != nil {
 		grace = min(*s, 1<<30)
 	}
+	deadline := int64(defaultProgressDeadline)
 	if s := w.Deployment.ProgressDeadlineSeconds; s != nil {
 		deadline = int64(*s)
 	}

@@ -20,7 +20,8 @@ const (
 
 // forwardedMetrics finds forwarded ports that also serve metrics.
 func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
-	scrape, port := w.Template.Annotations[scrapeKey], w.Template.Annotations[scrapePortKey]
+	scrape := w.Template.Annotations[scrapeKey]
+	port := w.Template.Annotations[scrapePortKey]
 	if scrape == "false" {
 		return nil
 	}
@@ -31,9 +32,11 @@ func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
 		} else if !slices.Contains([]string{r.Name, strconv.Itoa(int(r.App)), strconv.Itoa(int(r.Listen))}, port) {
 			continue
 		}
-		other, number := fmt.Sprintf("port %d", r.App), r.Listen
+		other := fmt.Sprintf("port %d", r.App)
+		number := r.Listen
 		if r.Sharing.Tried() {
-			other, number = fmt.Sprintf("the Pod with %s: %s", c.roleLabel(), annotations.RoleActive), r.App
+			other = fmt.Sprintf("the Pod with %s: %s", c.roleLabel(), annotations.RoleActive)
+			number = r.App
 		}
 		out = append(out, found(`serve the metrics on a port of their own with the name "metrics", or scrape only `+other,
 			"%s names the forwarded port %q, and a scrape of that name or of port %d shows the active Pod's figures "+
@@ -49,7 +52,8 @@ func (w Workload) isForMetrics(s *corev1.Service, port corev1.ServicePort) bool 
 	named := func(p corev1.ContainerPort) bool {
 		return p.ContainerPort == target && podsettings.ServesMetrics(p.Name)
 	}
-	return podsettings.ServesMetrics(port.Name) || podsettings.ServesMetrics(port.TargetPort.StrVal) ||
-		w.Template.Annotations[scrapePortKey] == strconv.Itoa(int(target)) ||
-		w.App != nil && slices.ContainsFunc(w.App.Ports, named)
+	namedInService := podsettings.ServesMetrics(port.Name) || podsettings.ServesMetrics(port.TargetPort.StrVal)
+	annotated := w.Template.Annotations[scrapePortKey] == strconv.Itoa(int(target))
+	namedInApp := w.App != nil && slices.ContainsFunc(w.App.Ports, named)
+	return namedInService || annotated || namedInApp
 }

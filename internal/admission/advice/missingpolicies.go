@@ -24,7 +24,8 @@ func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 	own := both(*cmp.Or(w.Selector, &metav1.LabelSelector{MatchLabels: w.Template.Labels}),
 		metav1.LabelSelector{MatchLabels: map[string]string{annotations.Injected: annotations.True}})
 	ownPods := []networkingv1.NetworkPolicyPeer{{PodSelector: &own}}
-	active, standby := c.endpoint(w.Pod, annotations.RoleActive), c.endpoint(w.Pod, annotations.RoleStandby)
+	active := c.endpoint(w.Pod, annotations.RoleActive)
+	standby := c.endpoint(w.Pod, annotations.RoleStandby)
 	missing := newPolicies{workload: w, present: c.Policies}
 	for _, port := range c.NeededPorts(w.Outline) {
 		if port.Peer {

@@ -53,7 +53,7 @@ func (w Workload) monitors(c Cluster) (out []podplan.Finding) {
 	role := "__meta_kubernetes_pod_label_" + notInLabel.ReplaceAllString(c.roleLabel(), "_")
 	for _, m := range c.Monitors {
 		for _, r := range w.Routes {
-			forwarded := func(port int32) bool { return port == r.Listen || port == r.App && r.Sharing.Tried() }
+			forwarded := func(port int32) bool { return port == r.Listen || (port == r.App && r.Sharing.Tried()) }
 			if m.watches(w.Namespace) && slices.ContainsFunc(w.scrapedInStandby(m, c, role), forwarded) {
 				out = append(out, found(
 					fmt.Sprintf("give its endpoint the relabelings [{action: keep, sourceLabels: [%s], regex: active}]", role),
@@ -67,8 +67,8 @@ func (w Workload) monitors(c Cluster) (out []podplan.Finding) {
 
 func (m *Monitor) watches(namespace string) bool {
 	s := m.Spec.NamespaceSelector
-	return s.Any || slices.Contains(s.MatchNames, namespace) ||
-		len(s.MatchNames) == 0 && cmp.Or(m.Namespace, namespace) == namespace
+	ownByDefault := len(s.MatchNames) == 0 && cmp.Or(m.Namespace, namespace) == namespace
+	return s.Any || slices.Contains(s.MatchNames, namespace) || ownByDefault
 }
 
 // scrapedInStandby returns the ports of a standby that a monitor scrapes.

@@ -64,8 +64,8 @@ func (w Workload) Parts(claims []*corev1.PersistentVolumeClaim) (parts []Part) {
 
 // StandsBy reports whether a Pod of the workload waits without its app, even if only in a rollout.
 func (w Workload) StandsBy() bool {
-	second := w.Several() || w.Replicas == 1 && w.Deployment != nil && w.unavailable() == 0
-	return w.Exec && w.Mode != annotations.ModeCron && second
+	secondPodInRollout := w.Replicas == 1 && w.Deployment != nil && w.unavailable() == 0
+	return w.Exec && w.Mode != annotations.ModeCron && (w.Several() || secondPodInRollout)
 }
 
 // partsInStandby reports the parts of a workload that has standbys, even if only in a rollout.
@@ -86,7 +86,8 @@ var proxies = []string{
 }
 
 func (w Workload) containerParts(c corev1.Container) (parts []Part) {
-	name, isInit := "container/"+c.Name, podview.Named(w.Pod.Spec.InitContainers, c.Name) != nil
+	name := "container/" + c.Name
+	isInit := podview.Named(w.Pod.Spec.InitContainers, c.Name) != nil
 	switch {
 	case slices.Contains(proxies, c.Name) && c.Name != w.AppName():
 		return nil

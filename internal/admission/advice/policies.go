@@ -120,6 +120,9 @@ func inBlock(address string, block *networkingv1.IPBlock) bool {
 
 // matches is true for a nil selector.
 func matches(selector *metav1.LabelSelector, set labels.Set) bool {
+	if selector == nil {
+		return true
+	}
 	s, err := metav1.LabelSelectorAsSelector(selector)
-	return selector == nil || err == nil && s.Matches(set)
+	return err == nil && s.Matches(set)
 }

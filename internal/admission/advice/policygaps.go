@@ -51,7 +51,8 @@ func (c Cluster) lostRules(o podplan.Outline, port NeededPort) (lost []rule) {
 func (c Cluster) egressTo(pod Endpoint) []rule {
 	return slices.DeleteFunc(rulesOf(egress, c.Policies...), func(r rule) bool {
 		foreign := cmp.Or(r.policy.Namespace, pod.Namespace) != pod.Namespace
-		return !r.includes(pod, pod.Namespace) || foreign && len(r.peers) == 0
+		allDestinations := len(r.peers) == 0
+		return !r.includes(pod, pod.Namespace) || (foreign && allDestinations)
 	})
 }
 
@@ -105,7 +106,8 @@ func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.F
 	allows := func(number int32, names portNames) bool {
 		return slices.ContainsFunc(rulesOf(ingress, policies...), func(r rule) bool { return r.covers(number, names) })
 	}
-	where, route := fmt.Sprintf("port %d", port.Number), port.Route
+	route := port.Route
+	where := fmt.Sprintf("port %d", port.Number)
 	if len(port.Services) > 0 {
 		where += fmt.Sprintf(", to which Service %s leads", port.Services[0].Name)
 	}

@@ -33,7 +33,8 @@ func (c Cluster) NeededPorts(o podplan.Outline) (needed []NeededPort) {
 		}
 		app, forwarder := port(r.App), port(r.Listen)
 		_, declared := podplan.NamedPort(o.Pod, r.Name)
-		atApp, atForwarder := len(app.Services) > 0, len(forwarder.Services) > 0 || declared.HostPort != 0
+		atApp := len(app.Services) > 0
+		atForwarder := len(forwarder.Services) > 0 || declared.HostPort != 0
 		if atApp || !atForwarder {
 			needed = append(needed, app)
 		}

@@ -139,7 +139,8 @@ func (w Workload) quotas(c Cluster, plain, injected *corev1.Pod) (out []podplan.
 		for _, key := range slices.Sorted(maps.Keys(q.Spec.Hard)) {
 			name, without := chargeOf(plain, key)
 			_, with := chargeOf(injected, key)
-			hard, free := q.Spec.Hard[key], q.Spec.Hard[key].DeepCopy()
+			hard := q.Spec.Hard[key]
+			free := hard.DeepCopy()
 			free.Sub(q.Status.Used[key])
 			all := with.DeepCopy()
 			all.Mul(int64(w.Replicas))
@@ -190,9 +191,11 @@ func addedTo(pod *corev1.Pod) (added []corev1.Container) {
 func resize(name corev1.ResourceName, object string, containers ...corev1.Container) string {
 	var keys []string
 	for _, c := range containers {
-		cpu, memory := annotations.CPU, annotations.Memory
+		cpu := annotations.CPU
+		memory := annotations.Memory
 		if c.Name == podview.ForwarderName {
-			cpu, memory = annotations.ForwardCPU, annotations.ForwardMemory
+			cpu = annotations.ForwardCPU
+			memory = annotations.ForwardMemory
 		}
 		key, settable := map[corev1.ResourceName]string{corev1.ResourceCPU: cpu, corev1.ResourceMemory: memory}[name]
 		if settable && !slices.Contains(keys, key) {

@@ -87,7 +87,8 @@ func (u Write) Grows(replicas int32) bool { return replicas > max(u.Stored.Repli
 func (w Workload) oldPodsScaled(c Cluster) []podplan.Finding {
 	u := c.Write
 	oldTemplate := u.Stored.Replicas > 0 && w.guardsMoreThan(u.Stored.WantsSidecar(), u.Stored.Exec)
-	if !u.Grows(w.Replicas) || !oldTemplate && !u.hasOldPod() {
+	mayAddOldPod := u.Grows(w.Replicas) && (oldTemplate || u.hasOldPod())
+	if !mayAddOldPod {
 		return nil
 	}
 	return found("add the mode first, and more replicas in a second apply, when the rollout has finished",
@@ -117,7 +118,7 @@ func (u Write) hasOldPod() bool {
 }
 
 // guardsMoreThan reports whether the workload's Pods get a sidecar or podlease exec that another Pod lacks.
-func (w Workload) guardsMoreThan(sidecar, exec bool) bool { return !sidecar || w.Exec && !exec }
+func (w Workload) guardsMoreThan(sidecar, exec bool) bool { return !sidecar || (w.Exec && !exec) }
 
 // rolledOut reports whether the workload has exactly its replicas, all from its template and Ready.
 func (w Workload) rolledOut() bool {
@@ -138,12 +139,14 @@ func (w Workload) rolledOut() bool {
 // undo can. It is no refusal, because people undo in emergencies. With the mode ask, all apps run anyway.
 func (w Workload) removed(c Cluster) []podplan.Finding {
 	stored := c.Write.Stored
-	if !stored.WantsSidecar() || !stored.guardsMoreThan(w.WantsSidecar(), w.Exec) ||
-		stored.Mode == annotations.ModeAsk || w.Mode == annotations.ModeAsk || w.Replicas == 0 {
+	removesGuard := stored.WantsSidecar() && stored.guardsMoreThan(w.WantsSidecar(), w.Exec)
+	allAppsRun := stored.Mode == annotations.ModeAsk || w.Mode == annotations.ModeAsk
+	if !removesGuard || allAppsRun || w.Replicas == 0 {
 		return nil
 	}
 	const removes = "this update removes podlease, so "
-	target, oldPods := w.Target()+" --namespace "+w.Namespace, max(stored.Replicas, stored.pods)
+	target := w.Target() + " --namespace " + w.Namespace
+	oldPods := max(stored.Replicas, stored.pods)
 	switch {
 	case w.DaemonSet != nil:
 		return found("to bring podlease back, run kubectl rollout undo "+target, removes+"the app works on each machine")

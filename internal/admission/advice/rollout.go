@@ -26,15 +26,22 @@ func (w Workload) Parallel() bool {
 
 // KeepsPodsApart reports whether all old Pods have ended before a rollout starts a new one. A
 // RollingUpdate without a surge does not wait for a Pod that is terminating.
-func (w Workload) KeepsPodsApart() bool { return w.Recreates() || w.Deployment == nil && !w.Several() }
+func (w Workload) KeepsPodsApart() bool {
+	return w.Recreates() || (w.Deployment == nil && !w.Several())
+}
 
 // Overlaps reports whether a rollout starts a new Pod while an old one serves.
 func (w Workload) Overlaps() bool {
-	if w.KeepsPodsApart() || w.Several() {
-		return !w.KeepsPodsApart()
+	if w.KeepsPodsApart() {
+		return false
 	}
+	if w.Several() {
+		return true
+	}
+	// Only a Deployment with at most one replica is left, so its surge decides.
 	r := w.Deployment.Strategy.RollingUpdate
-	return r == nil || r.MaxSurge == nil || r.MaxSurge.String() != "0" && r.MaxSurge.String() != "0%"
+	noSurge := r != nil && r.MaxSurge != nil && (r.MaxSurge.String() == "0" || r.MaxSurge.String() == "0%")
+	return !noSurge
 }
 
 // RolloutBlocker names the setting with which a new template does not reach all Pods, if there is one.
@@ -53,8 +60,8 @@ func (w Workload) RolloutBlocker() string {
 func (w Workload) paused() bool { return w.Deployment != nil && w.Deployment.Paused }
 
 func (w Workload) updatedByHand() bool {
-	return w.DaemonSet != nil && w.DaemonSet.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType ||
-		w.StatefulSet != nil && w.StatefulSet.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
+	return (w.DaemonSet != nil && w.DaemonSet.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType) ||
+		(w.StatefulSet != nil && w.StatefulSet.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType)
 }
 
 func (w Workload) partition() int32 {

@@ -50,12 +50,14 @@ func (w Workload) runHints(Cluster) []podplan.Finding {
 // checkRun refuses a Job with several Pods that all have the same run ID, because only one of them
 // would do its part of the work.
 func (w Workload) checkRun() *field.Error {
-	run, spec := w.Pod.Annotations[annotations.RunID], w.JobSpec
-	if run == "" || spec == nil || spec.CompletionMode != nil && *spec.CompletionMode == batchv1.IndexedCompletion {
+	run := w.Pod.Annotations[annotations.RunID]
+	spec := w.JobSpec
+	if run == "" || spec == nil {
 		return nil
 	}
+	indexed := spec.CompletionMode != nil && *spec.CompletionMode == batchv1.IndexedCompletion
 	pods := replicas(spec.Completions)
-	if pods <= 1 {
+	if indexed || pods <= 1 {
 		return nil
 	}
 	return field.Invalid(w.Path.Child("metadata", "annotations").Key(annotations.RunID), run, fmt.Sprintf(

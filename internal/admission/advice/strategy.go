@@ -82,9 +82,11 @@ func (w Workload) trialGap(c Cluster) []podplan.Finding {
 	var oldPods, minReady int32
 	switch {
 	case w.Deployment != nil:
-		oldPods, minReady = w.Replicas-w.unavailable(), w.Deployment.MinReadySeconds
+		oldPods = w.Replicas - w.unavailable()
+		minReady = w.Deployment.MinReadySeconds
 	case w.StatefulSet != nil && !w.updatedByHand():
-		oldPods, minReady = w.Replicas-1, w.StatefulSet.MinReadySeconds
+		oldPods = w.Replicas - 1
+		minReady = w.StatefulSet.MinReadySeconds
 	}
 	trialSeconds := int32(timing.Trial.Seconds())
 	publishes := func(s *corev1.Service) bool {

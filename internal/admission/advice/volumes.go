@@ -87,12 +87,17 @@ func (w Workload) claimPart(
 
 // OnOneMachine reports whether the scheduler must put all Pods of the workload on the same machine.
 func (w Workload) OnOneMachine() bool {
+	if w.Pinned() {
+		return true
+	}
 	a := w.Pod.Spec.Affinity
-	return w.Pinned() || a != nil && a.PodAffinity != nil &&
-		slices.ContainsFunc(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution,
-			func(t corev1.PodAffinityTerm) bool {
-				return t.TopologyKey == corev1.LabelHostname && w.SelectedBy(t.LabelSelector)
-			})
+	if a == nil || a.PodAffinity == nil {
+		return false
+	}
+	besideOwnPods := func(t corev1.PodAffinityTerm) bool {
+		return t.TopologyKey == corev1.LabelHostname && w.SelectedBy(t.LabelSelector)
+	}
+	return slices.ContainsFunc(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution, besideOwnPods)
 }
 
 // Pinned reports whether the Pod template names its machine.

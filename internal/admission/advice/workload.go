@@ -58,32 +58,58 @@ func AsWorkload(object any) (w Workload, ok bool) {
 	var count *int32
 	switch o := object.(type) {
 	case *appsv1.Deployment:
-		w.Kind, w.Object, w.Deployment, w.Template = "Deployment", o, &o.Spec, o.Spec.Template
-		w.Selector, count, w.pods = o.Spec.Selector, o.Spec.Replicas, o.Status.Replicas
+		w.Kind = "Deployment"
+		w.Object = o
+		w.Deployment = &o.Spec
+		w.Template = o.Spec.Template
+		w.Selector = o.Spec.Selector
+		w.pods = o.Status.Replicas
+		count = o.Spec.Replicas
 		for _, c := range o.Status.Conditions {
 			if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
 				w.Failure = c.Message
 			}
 		}
 	case *appsv1.StatefulSet:
-		w.Kind, w.Object, w.StatefulSet, w.Template = "StatefulSet", o, &o.Spec, o.Spec.Template
-		w.Selector, count, w.pods = o.Spec.Selector, o.Spec.Replicas, o.Status.Replicas
+		w.Kind = "StatefulSet"
+		w.Object = o
+		w.StatefulSet = &o.Spec
+		w.Template = o.Spec.Template
+		w.Selector = o.Spec.Selector
+		w.pods = o.Status.Replicas
+		count = o.Spec.Replicas
 	case *appsv1.DaemonSet:
-		w.Kind, w.Object, w.DaemonSet, w.Template = "DaemonSet", o, &o.Spec, o.Spec.Template
-		w.Selector, w.WantedPods = o.Spec.Selector, o.Status.DesiredNumberScheduled
+		w.Kind = "DaemonSet"
+		w.Object = o
+		w.DaemonSet = &o.Spec
+		w.Template = o.Spec.Template
+		w.Selector = o.Spec.Selector
+		w.WantedPods = o.Status.DesiredNumberScheduled
 	case *batchv1.Job:
-		w.Kind, w.Object, w.Job, w.JobSpec, w.Template = "Job", o, o, &o.Spec, o.Spec.Template
+		w.Kind = "Job"
+		w.Object = o
+		w.Job = o
+		w.JobSpec = &o.Spec
+		w.Template = o.Spec.Template
 	case *batchv1.CronJob:
-		w.Kind, w.Object, w.CronJob, w.JobSpec = "CronJob", o, &o.Spec, &o.Spec.JobTemplate.Spec
-		w.Template, w.Path = w.JobSpec.Template, field.NewPath("spec", "jobTemplate", "spec", "template")
-		w.jobs, w.WantedPods = o.Status.Active, int32(len(o.Status.Active)) //nolint:gosec // an object has some MB at most
+		w.Kind = "CronJob"
+		w.Object = o
+		w.CronJob = &o.Spec
+		w.JobSpec = &o.Spec.JobTemplate.Spec
+		w.Template = w.JobSpec.Template
+		w.Path = field.NewPath("spec", "jobTemplate", "spec", "template")
+		w.jobs = o.Status.Active
+		w.WantedPods = int32(len(o.Status.Active)) //nolint:gosec // an object has some MB at most
 	default:
 		return Workload{}, false
 	}
 	if count != nil {
-		w.Replicas, w.NamesReplicas, w.WantedPods = *count, true, *count
+		w.Replicas = *count
+		w.NamesReplicas = true
+		w.WantedPods = *count
 	}
-	w.Namespace, w.Name = w.Object.GetNamespace(), w.Object.GetName()
+	w.Namespace = w.Object.GetNamespace()
+	w.Name = w.Object.GetName()
 	w.Outline = podplan.OutlineOf(w.pod())
 	return w, true
 }
@@ -126,6 +152,7 @@ func (w Workload) pod() *corev1.Pod {
 		owner.APIVersion = "batch/v1"
 	}
 	pod := &corev1.Pod{ObjectMeta: w.Template.ObjectMeta, Spec: w.Template.Spec}
-	pod.Namespace, pod.OwnerReferences = w.Namespace, []metav1.OwnerReference{owner}
+	pod.Namespace = w.Namespace
+	pod.OwnerReferences = []metav1.OwnerReference{owner}
 	return pod
 }

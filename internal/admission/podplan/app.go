@@ -30,7 +30,11 @@ func (p *Plan) checkApp() {
 
 // Guess warns if podlease has guessed the app container, and a wrong guess would matter.
 func (o Outline) Guess() []Finding {
-	if !o.guessed || o.Pod.Annotations[annotations.AppHealth] == annotations.Off && !o.Exec {
+	if !o.guessed {
+		return nil
+	}
+	checksOrStopsApp := o.Pod.Annotations[annotations.AppHealth] != annotations.Off || o.Exec
+	if !checksOrStopsApp {
 		return nil
 	}
 	return Found(GuessedApp, "set "+annotations.AppContainer+" to one of "+strings.Join(OwnContainers(o.Pod), ", "),

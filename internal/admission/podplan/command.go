@@ -13,7 +13,8 @@ import (
 
 // chooseCommand finds the command that podlease exec runs.
 func (p *Plan) chooseCommand() {
-	p.App.Command, p.App.Args = unwrapped(p.App.Command), unwrapped(p.App.Args)
+	p.App.Command = unwrapped(p.App.Command)
+	p.App.Args = unwrapped(p.App.Args)
 	p.Command = p.appCommand()
 	if len(p.Command) == 0 {
 		p.Errors = append(p.Errors, p.missingCommand())

@@ -24,8 +24,9 @@ func (p *Plan) leaving(req Request) (l Leaving) {
 	}
 	l.StepsDown = p.OnDelete == annotations.OnDeleteStepDown && p.Set.Value(annotations.OnDelete) == annotations.Auto
 	l.WhenReady = l.StepsDown && p.PreStop
-	o := podview.Owner(p.Pod)
-	l.ReplacedAfterExit = req.NoSurge || o != nil && (o.Kind == "StatefulSet" || o.Kind == "DaemonSet")
+	owner := podview.Owner(p.Pod)
+	ownerWaitsForExit := owner != nil && (owner.Kind == "StatefulSet" || owner.Kind == "DaemonSet")
+	l.ReplacedAfterExit = req.NoSurge || ownerWaitsForExit
 	return l
 }
 

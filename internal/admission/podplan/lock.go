@@ -51,7 +51,8 @@ func (p *Plan) chooseLock(req Request) {
 		}
 		return
 	}
-	p.Lock, p.UnstableName = defaultLock(p.Pod, req), unstableName(p.Pod, req)
+	p.Lock = defaultLock(p.Pod, req)
+	p.UnstableName = unstableName(p.Pod, req)
 	p.Warnings = append(p.Warnings, Texts(UnstableLockName(p.UnstableName))...)
 	p.Explain("lock %s: named after the Pod's owner", p.Lock)
 	if key, _ := podsettings.Find(annotations.Lock); key.Check(p.Lock) != nil {

@@ -101,8 +101,10 @@ func (p *Plan) decide(req Request) {
 	if p.Exec && p.App != nil && len(p.Errors) == 0 {
 		p.chooseCommand()
 	}
-	p.OnDelete, p.FollowsProbes = p.onDelete(), p.followsProbes()
-	p.Grace, p.PreStop = p.grace(), slices.ContainsFunc(p.Pod.Spec.Containers, p.delaysItsEnd)
+	p.OnDelete = p.onDelete()
+	p.FollowsProbes = p.followsProbes()
+	p.Grace = p.grace()
+	p.PreStop = slices.ContainsFunc(p.Pod.Spec.Containers, p.delaysItsEnd)
 	p.Leaving = p.leaving(req)
 }
 

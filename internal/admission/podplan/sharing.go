@@ -45,14 +45,14 @@ func (o Outline) SharingOf(number int32) Sharing {
 // kubeletCalls reports whether the kubelet connects to a port for one of the container's hooks or
 // probes. Probes that run under podlease exec probe do not count.
 func (o Outline) kubeletCalls(c *corev1.Container, number int32) bool {
-	is := func(port intstr.IntOrString) bool {
+	isThePort := func(port intstr.IntOrString) bool {
 		return port.IntValue() == int(number) || slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool {
 			return p.Name != "" && p.Name == port.StrVal && p.ContainerPort == number
 		})
 	}
 	hooks := cmp.Or(c.Lifecycle, &corev1.Lifecycle{})
 	for _, h := range []*corev1.LifecycleHandler{hooks.PostStart, hooks.PreStop} {
-		if h != nil && h.HTTPGet != nil && is(h.HTTPGet.Port) {
+		if h != nil && h.HTTPGet != nil && isThePort(h.HTTPGet.Port) {
 			return true
 		}
 	}
@@ -62,11 +62,15 @@ func (o Outline) kubeletCalls(c *corev1.Container, number int32) bool {
 		if p == nil {
 			return false
 		}
-		if address, _ := podview.TargetOf(c, p.ProbeHandler); own && address != "" {
+		address, _ := podview.TargetOf(c, p.ProbeHandler)
+		runsUnderExecProbe := own && address != ""
+		if runsUnderExecProbe {
 			return false
 		}
-		return p.HTTPGet != nil && is(p.HTTPGet.Port) || p.TCPSocket != nil && is(p.TCPSocket.Port) ||
-			p.GRPC != nil && p.GRPC.Port == number
+		byHTTP := p.HTTPGet != nil && isThePort(p.HTTPGet.Port)
+		byTCP := p.TCPSocket != nil && isThePort(p.TCPSocket.Port)
+		byGRPC := p.GRPC != nil && p.GRPC.Port == number
+		return byHTTP || byTCP || byGRPC
 	})
 }
 
