@@ -41,7 +41,8 @@ func parseWorkloadName(args []string) (workloadName, error) {
 }
 
 func (n workloadName) matches(w advice.Workload) bool {
-	return n.name == "" || n.name == w.Name && n.kind.Resource == strings.ToLower(w.Kind)+"s"
+	sameKind := n.kind.Resource == strings.ToLower(w.Kind)+"s"
+	return n.name == "" || (n.name == w.Name && sameKind)
 }
 
 func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []string) (f adopt.Facts, err error) {
@@ -59,7 +60,8 @@ func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []
 	} else {
 		f, err = o.readManifest(ctx, name)
 	}
-	f.Kubeconfig, f.Context = o.Kubeconfig, o.Context
+	f.Kubeconfig = o.Kubeconfig
+	f.Context = o.Context
 	return f, err
 }
 
@@ -142,7 +144,8 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 	if err != nil {
 		return f, err
 	}
-	f.FromFiles, f.Skipped = true, skipped(objects, name)
+	f.FromFiles = true
+	f.Skipped = skipped(objects, name)
 	if f.Workload, err = pickWorkload(objects, name, o.Namespace); err != nil {
 		if len(f.Skipped) > 0 {
 			err = fmt.Errorf("%w; adopt skips %s", err, plaintext.Some(f.Skipped, adopt.MaxNamed))

@@ -30,7 +30,7 @@ func (a adoption) writeTable(w io.Writer) error {
 	}
 	a.writeParts(w)
 	writeList(w, "Warnings:", a.Warnings)
-	stepsLackAnnotations := len(a.Blockers) > 0 || a.Kind == "Job" && a.Helm == nil
+	stepsLackAnnotations := len(a.Blockers) > 0 || (a.Kind == "Job" && a.Helm == nil)
 	if stepsLackAnnotations && len(a.Annotations) > 0 {
 		fmt.Fprintln(w, "\nThe annotations of the Pod template:")
 		if err := writeYAML(w, "  ", a.Annotations); err != nil {
@@ -42,7 +42,8 @@ func (a adoption) writeTable(w io.Writer) error {
 		fmt.Fprintln(w, "\nThere is nothing to add.")
 	}
 	steps := "Steps, in this order. Stop if a command fails. Nothing has been changed yet."
-	optional, back := "Optional, afterwards:", "The way back. Keep it, because adopt cannot know it after the steps."
+	optional := "Optional, afterwards:"
+	back := "The way back. Keep it, because adopt cannot know it after the steps."
 	if a.Helm != nil {
 		steps += "\nSet CHART and VERSION as in your last upgrade, and VALUES to the file of all your values."
 		if a.Helm.Release == "" {
@@ -57,7 +58,8 @@ func (a adoption) writeTable(w io.Writer) error {
 // writeMode keeps a short reason in one line, because scripts look for "already uses podlease".
 func (a adoption) writeMode(w io.Writer) {
 	name := strings.TrimPrefix(a.Namespace+"/"+a.Name, "/")
-	mode, why := fmt.Sprintf("%s %s: mode %s,", a.Kind, name, cmp.Or(a.Mode, "none")), "because "+a.Why+"."
+	mode := fmt.Sprintf("%s %s: mode %s,", a.Kind, name, cmp.Or(a.Mode, "none"))
+	why := "because " + a.Why + "."
 	if len(mode)+1+len(why) <= textWidth {
 		writeWrapped(w, "", "  ", mode+" "+why)
 	} else {
@@ -115,8 +117,10 @@ func (a adoption) writeParts(w io.Writer) {
 		if part.Accepted {
 			item += " (accepted)"
 		}
-		items, acceptable = append(items, item+": "+part.Effect), append(acceptable, part.Name)
-		unaccepted, blocksStandby = unaccepted || !part.Accepted, blocksStandby || !part.Acceptable
+		items = append(items, item+": "+part.Effect)
+		acceptable = append(acceptable, part.Name)
+		unaccepted = unaccepted || !part.Accepted
+		blocksStandby = blocksStandby || !part.Acceptable
 	}
 	writeList(w, "Each standby would have these parts too:", items)
 	switch {
@@ -147,7 +151,8 @@ func writeList(w io.Writer, title string, items []string) {
 
 // writeWrapped breaks no line between backticks, which enclose a command.
 func writeWrapped(w io.Writer, first, indent, text string) {
-	line, inCommand := first, false
+	line := first
+	inCommand := false
 	for n, word := range strings.Split(plaintext.Escape(text), " ") {
 		switch {
 		case n == 0:
@@ -158,7 +163,9 @@ func writeWrapped(w io.Writer, first, indent, text string) {
 			line += " "
 		}
 		line += word
-		inCommand = inCommand != (strings.Count(word, "`")%2 == 1)
+		if strings.Count(word, "`")%2 == 1 {
+			inCommand = !inCommand
+		}
 	}
 	fmt.Fprintln(w, line)
 }

@@ -42,7 +42,8 @@ func (t *tool) prepareDemo(flags *settings.Flags) action {
 		if err := checkDemo(flags, opt); err != nil {
 			return err
 		}
-		opt.Out, opt.Color = t.Stdout, wantsColor(t.Stdout, flags)
+		opt.Out = t.Stdout
+		opt.Color = wantsColor(t.Stdout, flags)
 		return demo.Run(ctx, opt)
 	}
 }

@@ -158,7 +158,8 @@ func title(c redischeck.Check) string {
 func writeChecks(w io.Writer, checks []redischeck.Check) {
 	verdictWidth, nameWidth := 0, 0
 	for _, c := range checks {
-		verdictWidth, nameWidth = max(verdictWidth, len(word(c.Verdict))), max(nameWidth, len(title(c)))
+		verdictWidth = max(verdictWidth, len(word(c.Verdict)))
+		nameWidth = max(nameWidth, len(title(c)))
 	}
 	for _, c := range checks {
 		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, word(c.Verdict), nameWidth, title(c),

@@ -83,7 +83,9 @@ func (h historyReport) writeTerms(w io.Writer) {
 	fmt.Fprintln(table, "  POD\tMACHINE\tSTART\tEND\tCAUSE\tSIGKILL\tTHEN NONE ACTIVE")
 	var legend []string
 	for i, t := range h.Terms {
-		about, end, killed := "", "still active", "-"
+		about := ""
+		end := "still active"
+		killed := "-"
 		if t.Approximate {
 			about = "~"
 			legend = append(legend, "~\tan approximate time, as a standby has seen it")

@@ -47,7 +47,8 @@ type tool struct {
 // version is empty unless this is a release build.
 func Run(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
 	t := &tool{Process: execcmd.Process{Env: env, Stdout: stdout, Stderr: stderr}, name: "podlease", version: version}
-	program, args := filepath.Base(args[0]), args[1:]
+	program := filepath.Base(args[0])
+	args = args[1:]
 	switch strings.TrimSuffix(program, ".exe") {
 	case plugin:
 		t.name = "kubectl podlease"
@@ -83,7 +84,8 @@ func (t *tool) root() *cobra.Command {
 	root.SetErr(t.Stderr)
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
-		completion.Args, completion.RunE = cobra.ArbitraryArgs, unknownCommand
+		completion.Args = cobra.ArbitraryArgs
+		completion.RunE = unknownCommand
 		for _, shell := range completion.Commands() {
 			shell.Args = noArguments
 		}

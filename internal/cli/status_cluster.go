@@ -107,13 +107,16 @@ func writeCandidates(w io.Writer, candidates []cluster.Role) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "  POD\tROLE\tLABEL AGREES\tREASON")
 	for _, c := range candidates {
-		role, agrees, reason := c.Role, "no", c.Reason
+		role := c.Role
 		if c.Silent {
 			role = "unknown (label: " + c.Labelled + ")"
 		}
+		agrees := "no"
+		reason := c.Reason
 		switch {
 		case !c.Answered:
-			agrees, reason = "unknown", "no reply: "+c.Problem
+			agrees = "unknown"
+			reason = "no reply: " + c.Problem
 			if c.Reason != "" {
 				reason += "; last reason on the Pod: " + c.Reason
 			}

@@ -55,7 +55,8 @@ func (o *nodeOptions) open(f *settings.Flags) (*redischeck.Nodes, error) {
 	}
 	configs := o.redis.Configs(settings.Lease{NodeTimeout: nodeTimeout})
 	for i := range configs {
-		configs[i].ClientName, configs[i].AllowUnfit = "podlease", true // the report also shows ineligible nodes
+		configs[i].ClientName = "podlease"
+		configs[i].AllowUnfit = true // the report also shows ineligible nodes
 	}
 	return redischeck.Open(configs)
 }

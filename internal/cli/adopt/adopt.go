@@ -122,12 +122,15 @@ func Decide(facts Facts, wish Wish) Plan {
 	p := newPlanner(facts, wish)
 	p.warnAboutInput()
 	if wish.Check && !p.usesPodlease() {
-		p.Mode, p.Why, p.Patch = "", "its Pod template has no "+annotations.Mode, Tree{}
+		p.Mode = ""
+		p.Why = "its Pod template has no " + annotations.Mode
+		p.Patch = Tree{}
 		p.block("add the annotations to the Pod template: in a chart, find the value for the annotations of these Pods")
 		return p.Plan
 	}
 	if p.appUnknown {
-		p.Why, p.Patch = "adopt does not know the app's container", Tree{}
+		p.Why = "adopt does not know the app's container"
+		p.Patch = Tree{}
 		return p.Plan
 	}
 	p.chooseCommand()
@@ -146,7 +149,11 @@ func Decide(facts Facts, wish Wish) Plan {
 	p.openPorts()
 	p.runWebhookChecks()
 	if len(p.Blockers) > 0 {
-		p.Steps, p.Optional, p.WayBack, p.Gain, p.GainText = []Step{}, []Step{}, []Step{}, "", ""
+		p.Steps = []Step{}
+		p.Optional = []Step{}
+		p.WayBack = []Step{}
+		p.Gain = ""
+		p.GainText = ""
 	}
 	return p.Plan
 }
@@ -182,7 +189,8 @@ func newPlanner(facts Facts, wish Wish) *planner {
 	if managedByHelm(facts.Workload) {
 		p.Helm = &Chart{Release: releaseOf(facts.Workload)}
 	}
-	p.services, p.autoscaler = p.today.Services(p.cluster), p.today.Autoscaler(p.cluster)
+	p.services = p.today.Services(p.cluster)
+	p.autoscaler = p.today.Autoscaler(p.cluster)
 	p.future = map[target]metav1.Object{p.workload(): facts.Workload}
 	for _, s := range p.services {
 		p.future[serviceTarget(s)] = s
@@ -231,7 +239,9 @@ func (p *planner) afterSteps() (advice.Workload, advice.Cluster) {
 	namespace := p.likeliestNamespace()
 	w, _ := advice.AsWorkload(withNamespace(p.future[p.workload()], namespace))
 	cluster := p.cluster
-	cluster.Minor, cluster.Services, cluster.Policies = p.Minor, nil, slices.Concat(cluster.Policies, p.addedPolicies)
+	cluster.Minor = p.Minor
+	cluster.Policies = slices.Concat(cluster.Policies, p.addedPolicies)
+	cluster.Services = nil
 	for _, s := range p.services {
 		if future, ok := p.future[serviceTarget(s)].(*corev1.Service); ok {
 			cluster.Services = append(cluster.Services, withNamespace(future, namespace))
@@ -246,7 +256,8 @@ func (p *planner) afterSteps() (advice.Workload, advice.Cluster) {
 // runWebhookChecks runs the webhook's checks on the result of the steps.
 func (p *planner) runWebhookChecks() {
 	w, cluster := p.afterSteps()
-	result, refused := advice.CheckOffline(w, cluster, advice.Adopt), false
+	result := advice.CheckOffline(w, cluster, advice.Adopt)
+	refused := false
 	for _, f := range result.Findings {
 		refused = refused || f.Severity == advice.Refusal
 		switch {
@@ -274,8 +285,10 @@ func (p *planner) runWebhookChecks() {
 // finding as a part or as a missing command, or if it is about a Service and the chart has none.
 func (p *planner) omits(f advice.Finding) bool {
 	weighsParts := !p.usesPodlease() || len(p.acceptedParts()) > 0
-	return f.Kind == podplan.PartInStandby && weighsParts || f.Severity == advice.Refusal && p.lacksCommand() ||
-		f.Kind == podplan.TrialGap && p.Helm != nil && len(p.services) == 0
+	listedAsPart := f.Kind == podplan.PartInStandby && weighsParts
+	listedAsMissingCommand := f.Severity == advice.Refusal && p.lacksCommand()
+	aboutAbsentService := f.Kind == podplan.TrialGap && p.Helm != nil && len(p.services) == 0
+	return listedAsPart || listedAsMissingCommand || aboutAbsentService
 }
 
 // warnAboutForwarderCPU warns if the forwarder gets a CPU limit that the user has not chosen.

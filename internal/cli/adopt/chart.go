@@ -86,7 +86,8 @@ func (p *planner) endPods(text, upgrade string) Step {
 // that renders no replicas would leave them at 0, and for other charts the command changes nothing.
 // Only a rendered chart shows whether the command is needed.
 func (p *planner) scaleUp() []string {
-	if p.today.DaemonSet != nil || p.today.NamesReplicas && p.Workload.GetUID() == "" {
+	chartRendersReplicas := p.today.NamesReplicas && p.Workload.GetUID() == "" // only a cluster sets a UID
+	if p.today.DaemonSet != nil || chartRendersReplicas {
 		return nil
 	}
 	return []string{p.kubectl("scale", string(p.workload()), fmt.Sprint("--replicas=", p.today.Replicas))}
@@ -94,7 +95,8 @@ func (p *planner) scaleUp() []string {
 
 // addStandbyToChart makes the standby a step only if the annotations are all that it needs.
 func (p *planner) addStandbyToChart() {
-	if !p.hasStandbys() || !p.today.Several() && p.finalReplicas() <= p.today.Replicas {
+	getsSeveralPods := p.today.Several() || p.finalReplicas() > p.today.Replicas
+	if !p.hasStandbys() || !getsSeveralPods {
 		return
 	}
 	needs := p.standbyNeeds()
@@ -103,7 +105,8 @@ func (p *planner) addStandbyToChart() {
 		p.Steps = append(p.Steps, needs...)
 		p.pinAutoscaler(p.today.Replicas, "More replicas would only be more standbys.")
 	case len(needs) > 0 || p.autoscaler != nil:
-		p.Optional, p.standbyIsOptional = append(p.Optional, needs...), true
+		p.Optional = append(p.Optional, needs...)
+		p.standbyIsOptional = true
 	default:
 		p.Annotations[annotations.Standbys] = "1"
 		p.Patch = p.annotationPatch()

@@ -29,7 +29,8 @@ func (p *planner) otherUsers() (others []advice.Workload) {
 	for _, o := range slices.Concat(p.Beside, p.Elsewhere) {
 		other, ok := advice.AsWorkload(o)
 		isThis := other.Target() == p.today.Target() && other.Namespace == p.Namespace
-		inRelease := releaseOf(o) == p.Helm.Release || p.FromFiles && (releaseOf(o) == "" || p.Helm.Release == "")
+		releaseUnknown := releaseOf(o) == "" || p.Helm.Release == ""
+		inRelease := releaseOf(o) == p.Helm.Release || (p.FromFiles && releaseUnknown)
 		if ok && inRelease && !isThis && other.WantsSidecar() {
 			others = append(others, other)
 		}
@@ -82,7 +83,8 @@ func (p *planner) checkCommand() {
 	if !p.copiesCommand() {
 		return
 	}
-	value, image := p.today.Template.Annotations[annotations.Command], p.today.App.Image
+	value := p.today.Template.Annotations[annotations.Command]
+	image := p.today.App.Image
 	has := podsettings.ParseCommand(value)
 	switch {
 	case p.wish.Command != "":

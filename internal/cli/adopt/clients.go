@@ -82,8 +82,9 @@ func (l link) defeatsForwarder() bool { return l.obstacle() != "" }
 func (p *planner) forMetrics(l link) bool {
 	name := strings.TrimSuffix(l.service.Name, "-service")
 	outranked := len(l.service.Spec.Ports) == 1 && l.port().Name != ""
-	return podsettings.ServesMetrics(l.port().Name) || podsettings.ServesMetrics(l.name) && !outranked ||
-		strings.HasSuffix(name, "-metrics") && name != p.Name
+	byContainerPort := podsettings.ServesMetrics(l.name) && !outranked
+	byServiceName := strings.HasSuffix(name, "-metrics") && name != p.Name
+	return podsettings.ServesMetrics(l.port().Name) || byContainerPort || byServiceName
 }
 
 func (p *planner) links() (links []link) {
@@ -114,10 +115,14 @@ func (p *planner) findClients() []link {
 // belongs to the app if no container declares it.
 func (p *planner) podPortOf(port corev1.ServicePort) (podPort, bool) {
 	pod := p.today.Pod.Spec
-	number, named := cmp.Or(port.TargetPort.IntVal, port.Port), port.TargetPort.Type == intstr.String
+	number := cmp.Or(port.TargetPort.IntVal, port.Port)
+	named := port.TargetPort.Type == intstr.String
 	matches := func(c corev1.ContainerPort) bool {
-		return cmp.Or(c.Protocol, corev1.ProtocolTCP) == cmp.Or(port.Protocol, corev1.ProtocolTCP) &&
-			(named && c.Name == port.TargetPort.StrVal || !named && c.ContainerPort == number)
+		sameProtocol := cmp.Or(c.Protocol, corev1.ProtocolTCP) == cmp.Or(port.Protocol, corev1.ProtocolTCP)
+		if named {
+			return sameProtocol && c.Name == port.TargetPort.StrVal
+		}
+		return sameProtocol && c.ContainerPort == number
 	}
 	for n, c := range slices.Concat(pod.Containers, pod.InitContainers) {
 		at := slices.IndexFunc(c.Ports, matches)

@@ -95,7 +95,8 @@ func (p *planner) command() []string {
 var envCommand = []string{"env"}
 
 func (p *planner) useImage(first ImageConfig) {
-	app, command := p.today.App, p.commandOf(first)
+	app := p.today.App
+	command := p.commandOf(first)
 	for _, other := range p.Image {
 		if !slices.Equal(p.commandOf(other), command) || other.StopSignal != first.StopSignal {
 			p.askForCommand("its image has another command or stop signal on %s than on %s, so the Pods need a "+
@@ -180,7 +181,8 @@ func (p *planner) useStopSignal(name string) {
 }
 
 func (p *planner) askForCommand(format string, args ...any) {
-	app, parts := p.today.App, "Entrypoint followed by its Cmd"
+	app := p.today.App
+	parts := "Entrypoint followed by its Cmd"
 	if len(app.Args) > 0 {
 		parts = "Entrypoint"
 	}

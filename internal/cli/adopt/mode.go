@@ -23,7 +23,8 @@ type Alternative struct {
 const alreadyUses = "already uses podlease"
 
 func (p *planner) keepMode() {
-	p.Mode, p.Why = p.today.Mode, "the workload "+alreadyUses
+	p.Mode = p.today.Mode
+	p.Why = "the workload " + alreadyUses
 	if len(p.twins()) > 0 { // a check that looks for the phrase above must fail
 		p.Why = "the chart gives podlease's annotations to several workloads"
 	}
@@ -35,7 +36,8 @@ func (p *planner) keepMode() {
 func (p *planner) chooseMode() {
 	p.Mode, p.Why = p.likeliestMode()
 	if p.wish.Mode != "" {
-		p.Mode, p.Why = p.wish.Mode, "you chose it"
+		p.Mode = p.wish.Mode
+		p.Why = "you chose it"
 	}
 	p.set(annotations.Mode, p.Mode)
 	if p.wish.Mode == "" {
@@ -97,7 +99,8 @@ func (p *planner) possibleModes() []Alternative {
 // chooseApp names the app among several containers. Charts often put a proxy first, which the
 // webhook would guess. It reports false if the user must name the app.
 func (p *planner) chooseApp() bool {
-	pod, name := p.today.Pod, p.wish.Container
+	pod := p.today.Pod
+	name := p.wish.Container
 	own := podplan.OwnContainers(pod)
 	switch {
 	case name != "":

@@ -101,7 +101,8 @@ func (p *planner) namePorts(links []link) []string {
 		case hasPorts[l.container]:
 			changes = append(changes, change{"add", ports + "/-", port})
 		default:
-			changes, hasPorts[l.container] = append(changes, change{"add", ports, []Tree{port}}), true
+			changes = append(changes, change{"add", ports, []Tree{port}})
+			hasPorts[l.container] = true
 		}
 	}
 	if len(changes) == 0 {

@@ -37,14 +37,16 @@ func (p *planner) onlyNamesPods(s *corev1.Service) bool {
 // reachesStandbys reports whether a Service would send connections to a standby that refuses them.
 // It accepts a failed scrape where the Service must keep its other Pods.
 func (p *planner) reachesStandbys(s *corev1.Service) bool {
-	if s.Spec.Selector[annotations.Role] != "" || p.gated() && !p.listsUnready(s) || p.onlyNamesPods(s) {
+	selectsRole := s.Spec.Selector[annotations.Role] != ""
+	skipsUnreadyStandbys := p.gated() && !p.listsUnready(s)
+	if selectsRole || skipsUnreadyStandbys || p.onlyNamesPods(s) {
 		return false
 	}
 	forwarded := func(l link) bool {
 		if p.usesPodlease() {
 			return l.forwardable() && slices.ContainsFunc(p.today.Routes, func(r podplan.Route) bool {
-				return r.Name == l.port().TargetPort.StrVal || r.Listen == l.number ||
-					r.App == l.number && r.Sharing == podplan.Shared
+				atSharedPort := r.App == l.number && r.Sharing == podplan.Shared
+				return r.Name == l.port().TargetPort.StrVal || r.Listen == l.number || atSharedPort
 			})
 		}
 		return p.reach == byForwarder && l.forwardable() && !p.forMetrics(l) &&

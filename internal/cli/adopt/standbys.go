@@ -73,7 +73,8 @@ func (p *planner) weighParts() {
 	p.open = slices.DeleteFunc(slices.Clone(p.parts), p.accepts)
 	needsMore := func(part advice.Part) bool { return part.Harm != advice.NeedsAffinity }
 	if len(p.open) > 0 && !slices.ContainsFunc(p.open, needsMore) && p.canShareMachine() {
-		p.open, p.addsAffinity = nil, true
+		p.open = nil
+		p.addsAffinity = true
 	}
 	for _, part := range p.parts {
 		if part.Harm != advice.NeedsAffinity || !p.canShareMachine() {
@@ -152,16 +153,21 @@ func (p *planner) describeGain() {
 	switch {
 	case w.Batch() || w.Replicas == 0:
 	case p.standbyIsOptional:
-		p.Gain, p.GainText = Nothing, "nothing without the optional steps, because a standby needs more than annotations"
+		p.Gain = Nothing
+		p.GainText = "nothing without the optional steps, because a standby needs more than annotations"
 	case w.Several() && !w.OnOneMachine():
-		p.Gain, p.GainText = FailOver, "a fail-over: another Pod takes over when the active one or its machine fails"
+		p.Gain = FailOver
+		p.GainText = "a fail-over: another Pod takes over when the active one or its machine fails"
 	case w.Overlaps() && p.stopsStandbys() && !p.mayNotStart():
-		p.Gain, p.GainText = FasterRollouts, "only faster rollouts, in which the old Pod hands over to a new one that "+
+		p.Gain = FasterRollouts
+		p.GainText = "only faster rollouts, in which the old Pod hands over to a new one that " +
 			"has already started: no standby would survive the machine"
 	case w.Several():
-		p.Gain, p.GainText = FailOver, "a fail-over when the active Pod fails, but not when the Pods' machine does"
+		p.Gain = FailOver
+		p.GainText = "a fail-over when the active Pod fails, but not when the Pods' machine does"
 	default:
-		p.Gain, p.GainText = Nothing, "nothing without a standby: one Pod fails over no faster than today, "+
+		p.Gain = Nothing
+		p.GainText = "nothing without a standby: one Pod fails over no faster than today, " +
 			"and it needs Redis to work"
 	}
 	if p.Gain == FailOver || p.Gain == FasterRollouts {
@@ -180,8 +186,11 @@ func (p *planner) suggestToleration() {
 		return t.Key == corev1.TaintNodeUnreachable && t.TolerationSeconds != nil && *t.TolerationSeconds < 300
 	}
 	hasStandby := p.finalReplicas() != 1 && !p.standbyIsOptional
-	if !p.hasStandbys() || p.today.Deployment == nil || hasStandby || p.mayNotStart() || p.addsAffinity ||
-		p.today.OnOneMachine() || slices.ContainsFunc(p.today.Pod.Spec.Tolerations, isShort) {
+	if !p.hasStandbys() || p.today.Deployment == nil || hasStandby {
+		return
+	}
+	mayNotStartElsewhere := p.mayNotStart() || p.addsAffinity || p.today.OnOneMachine()
+	if mayNotStartElsewhere || slices.ContainsFunc(p.today.Pod.Spec.Tolerations, isShort) {
 		return
 	}
 	if p.Helm != nil {

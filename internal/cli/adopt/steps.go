@@ -257,14 +257,18 @@ func whenScaled(policy appsv1.PersistentVolumeClaimRetentionPolicyType) Tree {
 
 // addStandbys sets the final replicas and strategy.
 func (p *planner) addStandbys(running int32, apart bool) {
-	replicas, spec := p.finalReplicas(), Tree{}
+	replicas := p.finalReplicas()
+	spec := Tree{}
 	var text string
 	if replicas > running {
-		spec["replicas"], text = replicas, "Add standbys. "
+		spec["replicas"] = replicas
+		text = "Add standbys. "
 	}
 	recreates := apart || p.today.Recreates()
-	if p.today.Deployment != nil && !p.keepsRecreate() && (recreates || p.gated() && replicas > running) {
-		spec["strategy"], text = p.strategy(replicas), text+"Use RollingUpdate, so that a rollout only hands over. "
+	addsUnreadyPods := p.gated() && replicas > running
+	if p.today.Deployment != nil && !p.keepsRecreate() && (recreates || addsUnreadyPods) {
+		spec["strategy"] = p.strategy(replicas)
+		text += "Use RollingUpdate, so that a rollout only hands over. "
 	}
 	var commands []string
 	if len(spec) > 0 {
@@ -281,7 +285,9 @@ func (p *planner) addStandbys(running int32, apart bool) {
 
 // keepsRecreate reports whether a rollout must not start a new Pod beside the old one.
 func (p *planner) keepsRecreate() bool {
-	return p.mayNotStart() && !p.today.Several() || p.today.Recreates() && (len(p.open) > 0 || !p.stopsStandbys())
+	secondPodMayNotStart := p.mayNotStart() && !p.today.Several()
+	secondPodMayHarm := len(p.open) > 0 || !p.stopsStandbys()
+	return secondPodMayNotStart || (p.today.Recreates() && secondPodMayHarm)
 }
 
 func recreate() Tree { return Tree{"type": "Recreate", "rollingUpdate": nil} }

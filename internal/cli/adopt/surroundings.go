@@ -116,7 +116,8 @@ func (p *planner) scaler() string {
 
 func (p *planner) pinAutoscaler(replicas int32, why string) {
 	a := p.autoscaler
-	if a == nil || !p.stopsStandbys() || replicas == p.pinned && replicas > 0 {
+	alreadyPinned := replicas == p.pinned && replicas > 0
+	if a == nil || !p.stopsStandbys() || alreadyPinned {
 		return
 	}
 	p.pinned = replicas

@@ -116,11 +116,14 @@ func (d *demo) termBegan(by *candidate, l election.Leadership) {
 		d.termEnded(d.leader.leadership())
 	}
 	d.journal.active(l, d.cause+" in "+formatDuration(l.Since.Sub(d.inactiveSince)))
-	d.leader, d.term = by, l.Term
+	d.leader = by
+	d.term = l.Term
 }
 
 func (d *demo) termEnded(l election.Leadership) {
-	d.leader, d.inactiveSince, d.cause = nil, l.Since, "take-over"
+	d.leader = nil
+	d.inactiveSince = l.Since
+	d.cause = "take-over"
 	if handsOver(l) {
 		d.cause = "hand-over"
 	}
@@ -152,7 +155,9 @@ func (d *demo) handOver() error {
 func (d *demo) crashHolder() error {
 	d.journal.crash(d.leader.name)
 	d.leader.process.Load().kill()
-	d.leader, d.inactiveSince, d.cause = nil, time.Now(), "fail-over"
+	d.leader = nil
+	d.inactiveSince = time.Now()
+	d.cause = "fail-over"
 	return nil
 }
 

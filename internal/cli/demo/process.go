@@ -52,7 +52,8 @@ func newProcess(name string, d *demo) (*process, error) {
 // newHandler answers read-only and control requests on the same address. A sidecar uses two
 // addresses, but everything here listens only on loopback.
 func newHandler(c *election.Candidate) http.Handler {
-	readOnly, control := httpapi.NewHandler(c, nil), httpapi.NewControlHandler(c, c, &workload.Command{})
+	readOnly := httpapi.NewHandler(c, nil)
+	control := httpapi.NewControlHandler(c, c, &workload.Command{})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			control.ServeHTTP(w, r)

@@ -16,7 +16,9 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 	if len(e.candidates) > 0 || slices.ContainsFunc(e.workloads, advice.Workload.WantsSidecar) {
 		facts = advice.ClusterOf(e.Surroundings(ctx, e.namespace, e.skip))
 	}
-	facts.Minor, facts.Services, facts.Installed = e.Minor(ctx), e.services, e.installed.settings()
+	facts.Minor = e.Minor(ctx)
+	facts.Services = e.services
+	facts.Installed = e.installed.settings()
 	reported := map[string][]advice.Finding{} // by namespace
 	for _, w := range e.workloads {
 		if wantsSidecar(w.Object) && !w.WantsSidecar() {
@@ -63,7 +65,8 @@ func (e *examination) review(w advice.Workload, facts advice.Cluster) []advice.F
 
 func (e *examination) addFinding(subject string, f advice.Finding, lacksPods bool) {
 	verdict := redischeck.Fit
-	if f.Severity >= advice.Mistake || f.Severity == advice.Suspicion && lacksPods {
+	confirmedSuspicion := f.Severity == advice.Suspicion && lacksPods
+	if f.Severity >= advice.Mistake || confirmedSuspicion {
 		verdict = redischeck.Warning
 	}
 	e.diagnosis.Add(redischeck.Check{

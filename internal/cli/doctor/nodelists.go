@@ -26,16 +26,16 @@ func (e *examination) nodeLists(context.Context) (success string, err error) {
 			byQuorum[status.Quorum] = append(byQuorum[status.Quorum], c)
 		}
 	}
-	found := false
+	lockAtRisk := false
 	for _, lock := range slices.Sorted(maps.Keys(byLock)) {
 		if lists := conflictAmong(byLock[lock]); lists != "" {
-			found = true
+			lockAtRisk = true
 			e.report(nodeListsDiffer, redischeck.Unfit, "scale all workloads of the lock to 0, and then up again",
 				"two Pods of lock %s could be active at once: %s", lock, lists)
 		}
 	}
 	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
-		if lists := conflictAmong(byQuorum[quorum]); lists != "" && !found {
+		if lists := conflictAmong(byQuorum[quorum]); lists != "" && !lockAtRisk {
 			e.report(nodeListsDiffer, redischeck.Unfit,
 				"go back to the old list, or scale the workloads with the old list to 0, and then up again",
 				"quorum %q has changed by more than one Redis node, so Pods with the old list cannot be replaced: %s",

@@ -12,6 +12,10 @@ import (
 // obstacles looks for holders that cannot work, or that no standby can replace. Scripts use the exit
 // code, so only lasting obstacles count.
 func (e *examination) obstacles(context.Context) (success string, err error) {
+	byLock := map[string][]int{} // indexes into e.candidates and e.answers
+	for i, c := range e.candidates {
+		byLock[c.Lock] = append(byLock[c.Lock], i)
+	}
 	for i, holder := range e.candidates {
 		if !holder.IsActive(e.answers[i]) || podview.OwningJob(holder.Pod) != "" {
 			continue
@@ -20,7 +24,7 @@ func (e *examination) obstacles(context.Context) (success string, err error) {
 			e.report(activePodUnready, redischeck.Warning, "read the Pod's events and its app's log; to move the role, "+
 				"run podlease step-down "+holder.Lock, "%s is active, but %s", holder.ID(), o.Text)
 		}
-		if blocked := e.blockedStandbys(holder); len(blocked) > 0 {
+		if blocked := e.blockedStandbys(holder, byLock[holder.Lock]); len(blocked) > 0 {
 			e.report(noUsableStandby, redischeck.Warning, "repair or resume a standby",
 				"no standby of lock %s can take over: %s", holder.Lock, some(blocked))
 		}
@@ -28,13 +32,15 @@ func (e *examination) obstacles(context.Context) (success string, err error) {
 	return "", nil
 }
 
-// blockedStandbys describes the standbys of a holder, if each has a lasting obstacle.
-func (e *examination) blockedStandbys(holder cluster.Candidate) (blocked []string) {
+// blockedStandbys describes the standbys of a holder, if each has a lasting obstacle. ofLock has
+// the indexes of the candidates of the holder's lock.
+func (e *examination) blockedStandbys(holder cluster.Candidate, ofLock []int) (blocked []string) {
 	if holder.MayShareLock() || holder.Paused() {
 		return nil
 	}
-	for i, c := range e.candidates {
-		isStandby := c.Lock == holder.Lock && !c.IsActive(e.answers[i]) && c.DeletionTimestamp == nil &&
+	for _, i := range ofLock {
+		c := e.candidates[i]
+		isStandby := !c.IsActive(e.answers[i]) && c.DeletionTimestamp == nil &&
 			c.Annotations[annotations.Copy] != annotations.CopyStandby
 		if !isStandby {
 			continue

@@ -26,7 +26,8 @@ type network struct {
 // peerPorts checks that the NetworkPolicies let each standby's forwarder reach each Pod of its lock,
 // once that Pod is active. It reads the policies, because a closed port shows only under traffic.
 func (e *examination) peerPorts(ctx context.Context) (success string, err error) {
-	byLock, n := map[string][]cluster.Candidate{}, network{namespaces: map[string]labels.Set{}}
+	byLock := map[string][]cluster.Candidate{}
+	n := network{namespaces: map[string]labels.Set{}}
 	for _, c := range e.candidates {
 		alike := func(o cluster.Candidate) bool { return o.Namespace == c.Namespace && labels.Equals(o.Labels, c.Labels) }
 		if c.Status.PodIP == "" || slices.ContainsFunc(byLock[c.Lock], alike) || !podplan.OutlineOf(c.Pod).Forwards() {
@@ -63,7 +64,8 @@ func (e *examination) readNetwork(ctx context.Context, namespace string, n *netw
 	if err != nil {
 		return fmt.Errorf("read the labels of namespace %s: %w", namespace, err)
 	}
-	n.Policies, n.namespaces[namespace] = append(n.Policies, policies...), meta.Labels
+	n.Policies = append(n.Policies, policies...)
+	n.namespaces[namespace] = meta.Labels
 	return nil
 }
 
@@ -82,7 +84,8 @@ func (n network) closedPeerPort(pods []cluster.Candidate) string {
 				continue
 			}
 			for _, to := range pods {
-				standby, active := as(from, annotations.RoleStandby), as(to, annotations.RoleActive)
+				standby := as(from, annotations.RoleStandby)
+				active := as(to, annotations.RoleActive)
 				switch {
 				case !n.Allows(standby, networkingv1.PolicyTypeEgress, active, port.Number):
 					return fmt.Sprintf("egress from %s to port %d of the active Pod", from.ID(), port.Number)

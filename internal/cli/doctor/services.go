@@ -29,7 +29,9 @@ func (e *examination) endpoints(ctx context.Context) (success string, err error)
 		ready, failure := e.HasReadyEndpoint(ctx, s.Namespace, s.Name, len(s.Spec.Ports) > 0)
 		err = cmp.Or(err, failure)
 		// A Service that selects the role of no Pod has no endpoint, even if the user may not see that.
-		if ready || failure != nil && (len(b.pods) > 0 || b.roleKey == "") {
+		selectsRoleOfNoPod := b.roleKey != "" && len(b.pods) == 0
+		unknown := failure != nil && !selectsRoleOfNoPod
+		if ready || unknown {
 			continue
 		}
 		c := b.cause()
@@ -106,12 +108,14 @@ func (b backends) cause() cause {
 	role := b.service.Spec.Selector[b.roleKey]
 	selected := filter(b.pods, func(p backend) bool { return b.roleKey == "" || p.Labels[b.roleKey] == role })
 	ready := filter(selected, func(p backend) bool { return p.notReady() == "" })
-	switch {
-	case len(b.pods) == 0:
+	if len(b.pods) == 0 {
 		return b.withoutPods()
+	}
+	selectsActiveRole := b.roleKey == b.pods[0].RoleLabel() && role == annotations.RoleActive
+	switch {
 	case len(ready) > 0:
 		return b.despiteReady(ready[0])
-	case len(selected) == 0 && (b.roleKey != b.pods[0].RoleLabel() || role != annotations.RoleActive):
+	case len(selected) == 0 && !selectsActiveRole:
 		return b.withoutRole(role)
 	case !slices.ContainsFunc(b.pods, backend.active) && (len(selected) == 0 || selected[0].gated()):
 		return b.withoutHolder()

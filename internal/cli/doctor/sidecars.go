@@ -38,9 +38,12 @@ func (e *examination) sidecars(context.Context) (success string, err error) {
 		case podview.Stranded(c.Pod):
 			stranded = append(stranded, onMachine(c))
 		case reason == "":
-			silent, failure, ports[c.Port()] = append(silent, onMachine(c)), err.Error(), true
+			silent = append(silent, onMachine(c))
+			failure = err.Error()
+			ports[c.Port()] = true
 		case time.Since(c.CreationTimestamp.Time) > startTime:
-			stopped, stopReason = append(stopped, c.ID()), reason
+			stopped = append(stopped, c.ID())
+			stopReason = reason
 		default:
 			starting = append(starting, c.ID())
 		}
@@ -111,7 +114,8 @@ func (e *examination) redisNodes(ctx context.Context) (success string, err error
 		if n.Reached == n.Asked {
 			continue
 		}
-		problem, advice := n.Problem, "start that Redis server or its machine, or fix what the message says"
+		problem := n.Problem
+		advice := "start that Redis server or its machine, or fix what the message says"
 		if pod := e.missingPod(ctx, n.Node); pod != nil {
 			problem = "its Pod does not exist"
 			advice = fmt.Sprintf("if somebody has scaled the StatefulSet down, run kubectl scale statefulset "+
@@ -204,7 +208,8 @@ func (e *examination) holder(l cluster.Lock) {
 			": a Service may send requests to Pods whose sidecar is a standby; delete these Pods if their labels stay wrong",
 			"%d Pods of lock %s have the role label active: %s", len(labelled), l.Lock, some(labelled))
 	}
-	if answered && l.HolderKnown && l.Holder == "" && !elsewhere && l.Finishing() == nil {
+	hasNoHolder := answered && l.HolderKnown && l.Holder == "" && !elsewhere
+	if hasNoHolder && l.Finishing() == nil {
 		e.report(noActivePod, redischeck.Warning, "run podlease status "+l.Lock+", and fix what the reasons say",
 			"no Pod of lock %s is active: %s", l.Lock, some(reasons))
 	}

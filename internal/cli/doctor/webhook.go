@@ -79,7 +79,8 @@ func (e *examination) hasEndpoint(ctx context.Context, hook *admissionregistrati
 	if service == nil {
 		return true, nil
 	}
-	if ready, err := e.HasReadyEndpoint(ctx, service.Namespace, service.Name, true); ready || err != nil {
+	const serviceHasPorts = true // the API server calls the webhook at a port of this Service
+	if ready, err := e.HasReadyEndpoint(ctx, service.Namespace, service.Name, serviceHasPorts); ready || err != nil {
 		return ready, err
 	}
 	const controllers = " --selector app.kubernetes.io/component=controller --namespace "
@@ -131,7 +132,6 @@ func (e *examination) trialNamespace() (namespace, quorum string) {
 
 // trialPod returns a Pod that conforms to the Pod security standard "restricted".
 func trialPod(namespace, quorum string) *corev1.Pod {
-	yes, no, user := true, false, int64(65532)
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace, GenerateName: "podlease-doctor-",
@@ -139,13 +139,13 @@ func trialPod(namespace, quorum string) *corev1.Pod {
 		},
 		Spec: corev1.PodSpec{
 			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot: &yes, RunAsUser: &user,
+				RunAsNonRoot: new(true), RunAsUser: new(int64(65532)),
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
 			Containers: []corev1.Container{{
 				Name: "app", Image: "podlease-doctor",
 				SecurityContext: &corev1.SecurityContext{
-					AllowPrivilegeEscalation: &no, Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+					AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 				},
 			}},
 		},
@@ -202,10 +202,12 @@ func later(a, b time.Time) time.Time {
 }
 
 func (e *examination) expiry(name string, at time.Time) {
-	verdict, found := redischeck.Warning, "expires on"
+	verdict := redischeck.Warning
+	found := "expires on"
 	switch left := time.Until(at); {
 	case left <= 0:
-		verdict, found = redischeck.Unfit, "expired on"
+		verdict = redischeck.Unfit
+		found = "expired on"
 	case left > expiryWarning:
 		return
 	}

@@ -48,6 +48,7 @@ func (r Request) Run(ctx context.Context) error {
 	}
 	all, err := r.poll(ctx, r.ask(ctx, candidates), wait{timeout: r.Timeout, done: func(all pods) bool {
 		wanted := r.successors(all)
+		// A successor that has just stepped down will soon contend again, so do not refuse yet.
 		return r.Force || len(wanted.filter(pod.canTakeOver)) > 0 || len(wanted.filter(pod.restsAfterStepDown)) == 0
 	}})
 	if err != nil {
@@ -93,7 +94,8 @@ func (r Request) successors(all pods) pods {
 // refusal returns an error if a step-down could not move the role, and would only interrupt the
 // holder.
 func (r Request) refusal(lock string, all pods) error {
-	holders, wanted := all.filter(pod.active), r.successors(all)
+	holders := all.filter(pod.active)
+	wanted := r.successors(all)
 	switch {
 	case r.To != "" && len(wanted) != 1:
 		return &settings.Error{Flag: "to", Text: fmt.Sprintf("--to %q is not allowed: want one of %v", r.To, all)}
@@ -149,7 +151,7 @@ func (r Request) await(ctx context.Context, before pods) error {
 		timeout: r.Timeout + former[0].gracePeriodIfNoAnswer(),
 		done: func(all pods) bool {
 			result, _ := all.outcomeAfter(former)
-			return result == moved || result == returned || result == holderUnknown && r.To == ""
+			return result == moved || result == returned || (result == holderUnknown && r.To == "")
 		},
 		lacksOrder: pod.active,
 	})

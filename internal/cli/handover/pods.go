@@ -127,15 +127,19 @@ func (ps pods) outcomeAfter(former pods) (result outcome, holder string) {
 			result = notBegun
 		}
 	}
+	if result != vacant {
+		return result, ""
+	}
+	// None of these Pods is active, but a sidecar may name a holder in another cluster or namespace.
 	for _, p := range ps {
-		if holder := p.answer.Holder; result == vacant && holder != "" && !slices.Concat(ps, former).includeIdentity(holder) {
+		if holder := p.answer.Holder; holder != "" && !slices.Concat(ps, former).includeIdentity(holder) {
 			return moved, holder
 		}
 	}
-	if result == vacant && former[0].MayShareLock() && len(ps.filter(pod.answered)) == 0 {
+	if former[0].MayShareLock() && len(ps.filter(pod.answered)) == 0 {
 		return holderUnknown, ""
 	}
-	return result, ""
+	return vacant, ""
 }
 
 // includeIdentity reports whether one of the Pods has the given identity.

@@ -40,7 +40,7 @@ func (r Request) poll(ctx context.Context, all pods, w wait) (pods, error) {
 			r.Printf("the app of pod %v is finishing its work, for at most %v", finishing, left.Round(time.Second))
 			announced = true
 		}
-		busy := len(finishing) > 0 || w.mayFinish != nil && slices.ContainsFunc(all, w.mayFinish)
+		busy := len(finishing) > 0 || (w.mayFinish != nil && slices.ContainsFunc(all, w.mayFinish))
 		if w.lacksOrder != nil && time.Since(nudged) >= nudgeInterval {
 			r.nudge(ctx, all.filter(w.lacksOrder))
 			nudged = time.Now()

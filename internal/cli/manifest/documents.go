@@ -28,7 +28,8 @@ func (r *reader) values(document []byte) (values []json.RawMessage, err error) {
 		if rest[0] != '{' || decoder.Decode(&value) != nil {
 			break
 		}
-		values, document = append(values, value), rest[decoder.InputOffset():]
+		values = append(values, value)
+		document = rest[decoder.InputOffset():]
 	}
 	if err := r.checkYAML(document); err != nil {
 		return nil, err

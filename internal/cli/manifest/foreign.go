@@ -34,7 +34,8 @@ func foreign(kind metav1.TypeMeta, document []byte) *Foreign {
 		} `json:"spec"`
 	}
 	// An unknown kind may use these fields for other types. They then stay empty.
-	_, _ = json.Unmarshal(document, &found), json.Unmarshal(document, &other)
+	_ = json.Unmarshal(document, &found)
+	_ = json.Unmarshal(document, &other)
 	if len(found.Spec.Template.Spec.Containers)+len(other.Spec.Containers) == 0 &&
 		found.Spec.WorkloadRef.Name == "" && other.Spec.JobTemplate == nil {
 		return nil

@@ -148,8 +148,8 @@ var kindName = regexp.MustCompile(`^[A-Z][A-Za-z0-9]*$`)
 
 // checkKind refuses a kind that no cluster has, because the user may have meant a Service.
 func checkKind(kind metav1.TypeMeta) error {
-	if kind.APIVersion != "" && (!kindName.MatchString(kind.Kind) || strings.EqualFold(kind.Kind, "Service") &&
-		kind.APIVersion == "v1") {
+	resemblesService := strings.EqualFold(kind.Kind, "Service") && kind.APIVersion == "v1"
+	if kind.APIVersion != "" && (!kindName.MatchString(kind.Kind) || resemblesService) {
 		return fmt.Errorf("kind is %q: want the name of a kind, such as Service or Deployment", kind.Kind)
 	}
 	return nil

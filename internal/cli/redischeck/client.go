@@ -36,8 +36,10 @@ func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
 		}
 	}
 	user, password := plaintext.Credentials(options.Username, options.Password)
-	if (user != options.Username || password != options.Password) && refusesLogin(ctx, *options) {
-		options.Username, options.Password = user, password // as a redisnode.Node does
+	cleaned := user != options.Username || password != options.Password
+	if cleaned && refusesLogin(ctx, *options) { // as a redisnode.Node does
+		options.Username = user
+		options.Password = password
 	}
 	return redis.NewClient(options), nil
 }

@@ -126,7 +126,8 @@ type examination struct {
 func (e *examination) run(ctx context.Context) {
 	first, err := e.probe(ctx) // includes the time for connecting
 	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Kind == redlock.KindPermission {
-		e.health.reachable, e.health.forbidden = true, true
+		e.health.reachable = true
+		e.health.forbidden = true
 		e.health.add("rights", Unfit, fmt.Sprintf("the user cannot read the key %s: %v", e.keys.Lock, node.Err),
 			"for the user of one namespace, add --key-prefix "+naming.KeyPrefix+"NAMESPACE/; otherwise "+permissionAdvice)
 		return
@@ -135,7 +136,8 @@ func (e *examination) run(ctx context.Context) {
 		e.health.add("reachable", Unfit, err.Error(), advice(err))
 		return
 	}
-	e.health.reachable, e.health.runID = true, first.ServerID
+	e.health.reachable = true
+	e.health.runID = first.ServerID
 	base := e.latency(ctx, first)
 	info, err := e.readInfo(ctx)
 	e.eligibility(info)
@@ -332,10 +334,14 @@ func (e *examination) clock(ctx context.Context, first reply) {
 		return
 	}
 	now := time.Now()
-	e.health.offset, e.health.timed = time.UnixMicro(second.Time).Sub(now.Add(-second.took()/2)), true
+	// Each reading of the node's clock counts for the middle of its round trip, so it can be wrong by
+	// half of that round trip.
+	e.health.offset = time.UnixMicro(second.Time).Sub(now.Add(-second.took() / 2))
+	e.health.timed = true
 	own := (second.sent + second.received - first.sent - first.received) / 2
 	theirs := time.Duration(second.Time-first.Time) * time.Microsecond
-	rate, tolerance := float64(theirs-own)/float64(own), float64(first.took()+second.took())/2/float64(own)
+	rate := float64(theirs-own) / float64(own)
+	tolerance := float64(first.took()+second.took()) / 2 / float64(own)
 	found := fmt.Sprintf("%v from this machine's clock, rate %+.2f %% ± %.2f %%",
 		e.health.offset.Round(time.Millisecond), 100*rate, 100*tolerance)
 	switch off := max(rate, -rate); {
@@ -364,15 +370,19 @@ func (d *Diagnosis) checkSet(lease LeaseSettings) {
 
 // number checks how many nodes can still fail.
 func (d *Diagnosis) number() {
-	size, needed := len(d.Nodes), redlock.Quorum(len(d.Nodes))
-	verdict, advice := Fit, ""
+	size := len(d.Nodes)
+	needed := redlock.Quorum(size)
+	verdict := Fit
+	advice := ""
 	found := fmt.Sprintf("%d Redis nodes, of which %d may fail", size, size-needed)
 	switch {
 	case size == 1:
-		verdict, found = Warning, "one Redis node: while it is down, no candidate is active"
+		verdict = Warning
+		found = "one Redis node: while it is down, no candidate is active"
 		advice = "use three Redis nodes, which tolerate one failure"
 	case size%2 == 0:
-		verdict, found = Warning, fmt.Sprintf("%s, as with %d", found, size-1)
+		verdict = Warning
+		found = fmt.Sprintf("%s, as with %d", found, size-1)
 		advice = fmt.Sprintf("use %d or %d Redis nodes: an even number tolerates no more failures than one node fewer",
 			size-1, size+1)
 	}
@@ -383,7 +393,8 @@ func (d *Diagnosis) number() {
 		}
 	}
 	if failed > 0 {
-		verdict, found = Warning, fmt.Sprintf("%s; down or ineligible now: %d", found, failed)
+		verdict = Warning
+		found = fmt.Sprintf("%s; down or ineligible now: %d", found, failed)
 		advice = fmt.Sprintf("fix the errors above: until then, %d more may fail", size-needed-failed)
 	}
 	if size-failed < needed {

@@ -35,9 +35,11 @@ func parseInfo(text string) map[string]string {
 }
 
 func (e *examination) version(fields map[string]string) {
-	kind, version := "Redis", fields["redis_version"]
+	kind := "Redis"
+	version := fields["redis_version"]
 	if v := fields["valkey_version"]; v != "" {
-		kind, version = "Valkey", v
+		kind = "Valkey"
+		version = v
 	}
 	major, _, _ := strings.Cut(version, ".")
 	if n, err := strconv.Atoi(major); err != nil || n < oldestMajor {

@@ -96,9 +96,12 @@ func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quaranti
 	reason, _ := node.Fitness()
 	v.Ineligible = plaintext.Reply(reason)
 	v.LatencyMs = float64(r.took().Microseconds()) / 1000
-	v.FencingToken, v.QuarantineMs = r.Fence, r.quarantineLeft(quarantine).Milliseconds()
+	v.FencingToken = r.Fence
+	v.QuarantineMs = r.quarantineLeft(quarantine).Milliseconds()
 	if r.Outcome == redlock.Held {
-		v.owner, v.HeldBy, v.ExpiresInMs = r.Owner, ownerName(r.Owner), max(r.PTTL.Milliseconds(), 0)
+		v.owner = r.Owner
+		v.HeldBy = ownerName(r.Owner)
+		v.ExpiresInMs = max(r.PTTL.Milliseconds(), 0)
 		if r.PTTL == redlock.NoExpiry {
 			v.ExpiresInMs = -1
 		}
@@ -116,7 +119,8 @@ func ownerName(owner string) string {
 // count works out the holder and the fencing tokens from the votes.
 func (l *Lock) count() {
 	l.Quorum = countNodes(l.Nodes)
-	held, neverExpires := map[string]int{}, map[string]bool{}
+	held := map[string]int{}
+	neverExpires := map[string]bool{}
 	var counters []uint64
 	owner := "" // has the votes of a quorum
 	for _, v := range l.Nodes {
@@ -131,14 +135,20 @@ func (l *Lock) count() {
 		neverExpires[v.owner] = neverExpires[v.owner] || v.ExpiresInMs < 0
 		l.Quorum.Held = max(l.Quorum.Held, held[v.owner])
 		if held[v.owner] == l.Quorum.Needed {
-			owner, l.Holder, l.TermToken = v.owner, v.HeldBy, l.termToken(v.owner)
+			owner = v.owner
+			l.Holder = v.HeldBy
+			l.TermToken = l.termToken(v.owner)
 		}
 	}
 	silent := l.Quorum.Size - l.Quorum.Answered
 	enough := l.Quorum.Answered >= l.Quorum.Needed
-	l.HolderKnown = owner != "" || enough && l.Quorum.Held+silent < l.Quorum.Needed
-	if neverExpires[owner] {
-		l.Holder, l.TermToken, l.NeverExpires = "", 0, true
+	// A silent node may have a vote for any candidate.
+	provesNoHolder := enough && l.Quorum.Held+silent < l.Quorum.Needed
+	l.HolderKnown = owner != "" || provesNoHolder
+	if neverExpires[owner] { // no candidate has written such a key
+		l.Holder = ""
+		l.TermToken = 0
+		l.NeverExpires = true
 	}
 	if enough {
 		slices.Sort(counters)

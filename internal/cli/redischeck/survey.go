@@ -103,7 +103,8 @@ func ask(ctx context.Context, node redlock.Node, req redlock.Request) (reply, er
 	node.Send(req, func(reply redlock.Reply, err error) { answered <- answer{reply, boottime.Now(), err} })
 	select {
 	case a := <-answered:
-		r.Reply, r.received = a.Reply, a.at
+		r.Reply = a.Reply
+		r.received = a.at
 		return r, a.err
 	case <-ctx.Done():
 		return r, ctx.Err()

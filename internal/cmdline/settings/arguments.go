@@ -22,7 +22,8 @@ type watchedValue struct {
 }
 
 func (w *watchedValue) Set(s string) error {
-	w.value, w.next = s, w.set.NArg()
+	w.value = s
+	w.next = w.set.NArg()
 	return w.Value.Set(s)
 }
 

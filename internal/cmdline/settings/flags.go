@@ -154,8 +154,9 @@ func (f *Flags) describe(flag Flag) {
 	}
 }
 
-// describes reports whether the flag was added through f. The flags --help and --version were not.
-func (f *Flags) describes(flag *pflag.Flag) bool {
+// addedHere reports whether the flag was added through f, hidden or not. The flags --help and
+// --version were not.
+func (f *Flags) addedHere(flag *pflag.Flag) bool {
 	_, ok := f.allowed[flag.Name]
 	return ok
 }
@@ -199,7 +200,7 @@ func (f *Flags) ReadEnv(env []string) error {
 	var first error
 	f.set.VisitAll(func(flag *pflag.Flag) {
 		value := f.env[Variable(flag.Name)]
-		if value == "" || flag.Changed || !f.describes(flag) || first != nil {
+		if value == "" || flag.Changed || !f.addedHere(flag) || first != nil {
 			return
 		}
 		f.fromEnv[flag.Name] = true

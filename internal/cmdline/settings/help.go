@@ -74,7 +74,7 @@ func (f *Flags) Grouped() bool { return len(f.groups) > 0 }
 func (f *Flags) writeFlags(w io.Writer, names []string) {
 	for _, name := range names {
 		flag := f.set.Lookup(name)
-		if !f.describes(flag) {
+		if !f.addedHere(flag) { // writeHelp prints --help and --version itself
 			continue
 		}
 		fmt.Fprintf(w, "  %s--%s%s\n        %s\n", shorthand(flag), flag.Name, valueType(flag), flag.Usage)

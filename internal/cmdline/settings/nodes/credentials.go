@@ -36,7 +36,8 @@ func (c *Credentials) check(f *settings.Flags, node Node) error {
 	bothShared := c.username.shared != "" && c.usernameFile.shared != ""
 	bothOwn := c.username.own[node.Name] != "" && c.usernameFile.own[node.Name] != ""
 	name := c.username.of(node)
-	if bothShared || bothOwn || name != "" && !settings.IsPrintable(name, settings.MaxName) {
+	invalidName := name != "" && !settings.IsPrintable(name, settings.MaxName)
+	if bothShared || bothOwn || invalidName {
 		return f.Reject("username", name, f.Allowed("username"))
 	}
 	for _, file := range []*perNode{&c.usernameFile, &c.passwordFile} {

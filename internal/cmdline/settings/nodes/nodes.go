@@ -36,7 +36,8 @@ func (r *Settings) AddFlags(f *settings.Flags) {
 		Usage: "also count ineligible Redis nodes: replicas, promoted replicas, members of a Redis Cluster, " +
 			"and nodes that may evict the lock"})
 	shared := &files{pipes: map[string]string{}}
-	r.Credentials.files, r.TLS.files = shared, shared
+	r.Credentials.files = shared
+	r.TLS.files = shared
 	r.Credentials.addFlags(f)
 	r.TLS.addFlags(f)
 }

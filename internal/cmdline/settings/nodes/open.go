@@ -25,9 +25,11 @@ func Options(l settings.Lease, identity string) redlock.Options {
 func (r *Settings) Open(program string, opt redlock.Options, log logr.Logger) (*redlock.Locker, error) {
 	configs := r.Configs(settings.Lease{NodeTimeout: opt.NodeTimeout})
 	for i := range configs {
-		configs[i].ClientName, configs[i].Log = program, log
+		configs[i].ClientName = program
+		configs[i].Log = log
 	}
-	opt.StopBudget, opt.Quarantine = cmp.Or(opt.StopBudget, redislock.Off), cmp.Or(opt.Quarantine, redislock.Off)
+	opt.StopBudget = cmp.Or(opt.StopBudget, redislock.Off)
+	opt.Quarantine = cmp.Or(opt.Quarantine, redislock.Off)
 	locker, err := redislock.OpenNodes(configs, opt)
 	if err != nil {
 		return nil, &settings.Error{Text: err.Error()}

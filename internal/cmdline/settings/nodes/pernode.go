@@ -31,7 +31,8 @@ func (p *perNode) of(node Node) string { return cmp.Or(p.own[node.Name], p.share
 
 // complete assigns the values to the nodes. It warns about values that have no effect.
 func (p *perNode) complete(f *settings.Flags, nodes []Node) (warnings []string, err error) {
-	p.shared, p.own = "", map[string]string{}
+	p.shared = ""
+	p.own = map[string]string{}
 	for _, text := range p.given {
 		if clean := plaintext.Clean(text); beginsWithNode(clean, nodes) {
 			if err := p.assign(f, clean, nodes); err != nil {
