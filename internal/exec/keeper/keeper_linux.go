@@ -91,8 +91,8 @@ func (k *keeper) run(l launch) error {
 		return err
 	}
 	stateMachine := stopping.New(stopping.Settings{Stop: k.Stop, Patience: bystanderPatience()})
+	var reported status
 	for {
-		before := k.status
 		started := k.status.PID != 0
 		if started && !reap(k.childChanged) { // all processes have exited
 			return nil
@@ -111,8 +111,9 @@ func (k *keeper) run(l launch) error {
 		}
 		orphansAt := k.signalOrphans()
 		alarm.Set(min(stateMachine.Wake(), orphansAt))
-		if len(event.Orders) > 0 || k.status != before {
+		if len(event.Orders) > 0 || k.status != reported {
 			k.guard.send(k.status)
+			reported = k.status
 		}
 		select {
 		case sig := <-k.signals:
