@@ -127,7 +127,7 @@ var _ = Describe("With TLS, a node", func() {
 
 	It("replaces a connection whose packets are dropped", func() {
 		connect()
-		restore := proxy.DropPackets()
+		restore := proxy.DropPackets(GinkgoTB())
 		Expect(errorOfProbe()).To(beLate)
 		restore()
 		Eventually(proxy.Handshakes).Should(Equal(2))

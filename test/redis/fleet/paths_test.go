@@ -33,8 +33,8 @@ func TestPaths(t *testing.T) {
 		keepsTerms bool
 		do         func(*testing.T, *path)
 	}{
-		{"packets are dropped for 4 s", true, func(_ *testing.T, p *path) {
-			restore := p.proxy.DropPackets()
+		{"packets are dropped for 4 s", true, func(t *testing.T, p *path) {
+			restore := p.proxy.DropPackets(t)
 			time.Sleep(4 * time.Second)
 			restore()
 		}},
