@@ -44,6 +44,9 @@ func abruptApp(address string) error {
 	if slices.Contains(os.Args, slowArgument) {
 		stop, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		context.AfterFunc(stop, func() { log.Print("the app got SIGTERM") })
+		// SIGHUP cannot end the app, because it stays ignored if the tests run under nohup.
+		end, _ := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+		context.AfterFunc(end, func() { log.Fatal("the app got SIGUSR1") })
 	}
 	var lc net.ListenConfig
 	if slices.Contains(os.Args, strictArgument) {
@@ -67,7 +70,7 @@ func abruptApp(address string) error {
 
 const (
 	gracefulArgument = "graceful" // makes the app run finishCall
-	slowArgument     = "slow"     // makes it outlive SIGTERM too
+	slowArgument     = "slow"     // makes it outlive SIGTERM too, until SIGUSR1
 )
 
 // finishCall serves one call like a gRPC server: it announces its end at SIGTERM, and answers later.
@@ -260,7 +263,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 		Expect(visit(standby)).To(ContainSubstring(syscall.ECONNRESET.Error()))
 		expectMetric(active, "accepted_total", `result="unready"`, 2)
 
-		Expect(command.Signal(syscall.SIGHUP)).To(Succeed())
+		Expect(command.Signal(syscall.SIGUSR1)).To(Succeed())
 		Eventually(visit).WithArguments(active).Should(Equal(secondIP))
 	})
 
@@ -294,7 +297,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 		ready.Store(false) // as most apps do while they stop
 		waiting := []*net.TCPConn{connect(active), connect(next)}
 		expectMetric(active, "connections", `state="waiting"`, len(waiting))
-		Expect(command.Signal(syscall.SIGHUP)).To(Succeed())
+		Expect(command.Signal(syscall.SIGUSR1)).To(Succeed())
 		for _, conn := range waiting {
 			expectRest(conn, thirdIP)
 		}
