@@ -31,6 +31,13 @@ func termsOf(s *sidecartest.Sidecar) func(context.Context) ([]string, error) {
 	}
 }
 
+// beLostTerm matches a term of termsOf. After a loss, SIGKILL follows SIGTERM within a second. On a busy
+// machine, podlease exec may not see the command's exit in that time.
+func beLostTerm(holder string, why cause.Cause) OmegaMatcher {
+	term := holder + ": " + string(why)
+	return BeElementOf(term, term+", killed")
+}
+
 func expiredTerms(ctx context.Context, s *sidecartest.Sidecar) float64 {
 	GinkgoHelper()
 	n, found, err := s.Metric(ctx, "podlease_expired_terms_total")
@@ -63,7 +70,9 @@ var _ = Describe("The end of a term", func() {
 
 	DescribeTable("has one cause in the event, both logs, the counter and the history",
 		func(ctx SpecContext, end func(context.Context), why cause.Cause, level string, lost bool) {
+			inHistory := Equal("first: " + string(why))
 			if lost {
+				inHistory = beLostTerm("first", why)
 				run(ctx, sleeps, expires)
 			} else {
 				run(ctx, sleeps)
@@ -72,7 +81,7 @@ var _ = Describe("The end of a term", func() {
 			Eventually(ctx, app.Output).Should(exitLine(level, lost, why))
 			Eventually(ctx, first.Output).
 				Should(MatchRegexp(`"level":%q,"msg":"event".*\(cause: %s\)","cause":%[2]q`, level, why))
-			Eventually(ctx, termsOf(first)).Should(ContainElement("first: " + string(why)))
+			Eventually(ctx, termsOf(first)).Should(ContainElement(inHistory))
 			Eventually(ctx, func() (float64, error) {
 				n, _, err := first.Metric(ctx, "podlease_terms_ended_total", fmt.Sprintf("cause=%q", why))
 				return n, err
@@ -101,7 +110,7 @@ var _ = Describe("The end of a term", func() {
 		Eventually(ctx, app.Output).Should(exitLine("warning", true, cause.SidecarFailed))
 		behaviour.ExpectActive(ctx, sidecar("second", redis))
 		Expect(first.Thaw()).To(Succeed())
-		Eventually(ctx, termsOf(first)).Should(HaveExactElements("first: freeze", "second: "))
+		Eventually(ctx, termsOf(first)).Should(HaveExactElements(beLostTerm("first", cause.Freeze), "second: "))
 	})
 
 	It("is a warning if the app needs SIGKILL", func(ctx SpecContext) {

@@ -26,6 +26,9 @@ func inImage(others ...sidecartest.Program) sidecartest.Program {
 	return sidecartest.Program(filepath.Join(dir, filepath.Base(string(program))))
 }
 
+// quorumWait is how long the postStart hook waits for a quorum after the sidecar's first reply.
+const quorumWait = 2 * time.Second
+
 // await runs the postStart hook, and sends its exit code.
 func await(ctx context.Context, address string) <-chan int {
 	ended := make(chan int, 1)
@@ -87,10 +90,14 @@ var _ = Describe("The start of a Pod", func() {
 	It("does not go on if the nodes are ineligible", func(ctx SpecContext) {
 		node := replica(nodes(1)[0])
 		hook := await(ctx, options.Addr)
+		began := time.Now()
 		code, _, _, err := program.Run(ctx, nil, "--lock=orders", "--publish=none", "--redis="+node.URL(),
 			"--listen="+options.Addr, "--control-listen=127.0.0.1:0", "--require-command")
 		Expect(code, err).To(Equal(3))
-		Consistently(hook, 3*time.Second).ShouldNot(Receive())
+		// On a busy machine, the sidecar may answer for so long that the hook rightly goes on without a quorum.
+		if time.Since(began) < quorumWait {
+			Consistently(hook, quorumWait+time.Second).ShouldNot(Receive())
+		}
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("waits for a quorum, but goes on without one after 2 s", func(ctx SpecContext) {
@@ -98,6 +105,6 @@ var _ = Describe("The start of a Pod", func() {
 		program.Start(GinkgoTB(), options)
 		began := time.Now()
 		Eventually(await(ctx, options.Addr)).Should(Receive(BeZero()))
-		Expect(time.Since(began)).To(BeNumerically(">=", 2*time.Second))
+		Expect(time.Since(began)).To(BeNumerically(">=", quorumWait))
 	}, SpecTimeout(behaviour.Timeout))
 })
