@@ -83,7 +83,11 @@ func (c *Cluster) Pauses(ctx context.Context, scope Scope, name string) ([]Pause
 	}
 	var found []Pause
 	for _, record := range list.Items {
-		for _, lock := range slices.Sorted(maps.Values(record.Data)) {
+		// The controller reads only the keys. So also try the name, or an entry with another value would
+		// pause new Pods, and resume could not find it.
+		locks := slices.AppendSeq([]string{name, record.Namespace + "/" + name}, maps.Values(record.Data))
+		slices.Sort(locks)
+		for _, lock := range slices.Compact(locks) {
 			if _, paused := record.Data[pauses.Key(lock)]; paused {
 				found = append(found, Pause{record.Namespace, lock})
 			}

@@ -92,6 +92,18 @@ var _ = Describe("The record of a pause", func() {
 		Expect(recorded(ctx, ns)).To(BeEmpty())
 	}, SpecTimeout(timeout))
 
+	It("ends by its key, whatever value a user has given it", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "pauses-with-notes")
+		_, err := admin.CoreV1().ConfigMaps(ns).Create(ctx, &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: pauses.ConfigMap},
+			Data:       map[string]string{pauses.Key(ns + "/web"): "until the migration has ended"},
+		}, metav1.CreateOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		r := podlease(ctx, "resume", "-n", ns, "web")
+		Expect(r.code).To(BeZero(), r.stderr)
+		Expect(recorded(ctx, ns)).To(BeEmpty())
+	}, SpecTimeout(timeout))
+
 	It("ends without the pause that keeps conflicting Pods apart", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "pauses-of-conflicts")
 		pod{ns, "web", "web-a", "standby", nil, func(p *corev1.Pod) {
