@@ -52,7 +52,9 @@ func Start(tb TB, target string) *Link {
 // StartAt is Start at a given address.
 func StartAt(tb TB, addr, target string) *Link {
 	tb.Helper()
-	listener, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
+	var config net.ListenConfig
+	config.SetMultipathTCP(false) // such a socket refuses the option that DropPackets sets
+	listener, err := config.Listen(context.Background(), "tcp", addr)
 	if err != nil {
 		tb.Fatalf("open a link to %s: %v", target, err)
 	}
