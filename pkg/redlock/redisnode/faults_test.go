@@ -73,7 +73,7 @@ var _ = Describe("a connection", func() {
 	})
 
 	It("carries many requests, and keeps the order of each lock", func() {
-		node := open(redisnode.Config{Address: server.URL()})
+		node := open(redisnode.Config{Address: server.URL(), NodeTimeout: longTimeout})
 		var pending sync.WaitGroup
 		var mu sync.Mutex
 		outcomes := map[string][]redlock.Outcome{}

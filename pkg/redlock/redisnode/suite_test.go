@@ -18,6 +18,9 @@ import (
 // testTimeout bounds steps that have no limit of their own. The machine may be overloaded.
 const testTimeout = 20 * time.Second
 
+// longTimeout is testTimeout for a step with hundreds of requests, or with pauses of its own.
+const longTimeout = 3 * time.Minute
+
 func TestNode(t *testing.T) {
 	suite.Run(t, "Redis node", 3)
 }
