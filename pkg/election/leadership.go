@@ -95,8 +95,10 @@ type Leadership struct {
 	// Retired does not end a term: a retired holder is still active. It says that the workload will be
 	// stopped soon, so the candidate begins no new term until Resume.
 	Retired bool
-	// Halted says that the workload has stopped, and that the candidate is suspended, has run or shuts
-	// down. Before its first term, a candidate waits a TTL for the workload of an earlier process.
+	// Halted says that the workload has stopped, and cannot begin another term by itself: after
+	// [Candidate.Suspend], after its scheduled run, or in a shutdown. [Candidate.Pause] does not count,
+	// because the workload can end it. Before its first term, a candidate waits a TTL for the workload
+	// of an earlier process.
 	Halted bool
 	State  State
 	// Reason says for people why the candidate is not active. It is empty if the candidate is
@@ -109,7 +111,7 @@ type Leadership struct {
 // Active reports whether the candidate was active at AsOf.
 func (l Leadership) Active() bool { return l.Role == Active }
 
-// WithoutTimes returns l without the fields that change by time alone, to compare it with another one.
+// WithoutTimes returns l without its timestamps and countdowns, to compare it with another one.
 func (l Leadership) WithoutTimes() Leadership {
 	l.AsOf = time.Time{}
 	l.Since = time.Time{}

@@ -17,7 +17,7 @@ import (
 // A release that fails is not an error, because the work is done. The Locker repeats it until the
 // lease has expired. The lock is not reentrant: work must not wait for the same lock.
 func (l *Locker) Do(ctx context.Context, lock string, work func(context.Context, *Lease) error) error {
-	defer l.DelayClose()()
+	defer l.DelayClose()() // or Close could close the nodes before the release
 	lease, err := l.Acquire(ctx, lock)
 	if err != nil {
 		return err

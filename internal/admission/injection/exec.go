@@ -42,7 +42,8 @@ func (i *injector) wrapCommand() {
 	i.Explain("command of container %s runs under podlease exec", i.App.Name)
 }
 
-// passLogLevel gives podlease exec the sidecar's level, unless the container has its own.
+// passLogLevel gives podlease exec the sidecar's level, from the annotation or else from the
+// installation, unless the container has its own.
 func (i *injector) passLogLevel() {
 	if level := i.Set.Value(annotations.LogLevel); level != "" {
 		defaultVariable(i.App, variables.LogLevel, level)

@@ -32,7 +32,9 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 	pod := podstatus.Pod{Namespace: opt.Identity.PodNamespace, Name: opt.Identity.PodName, UID: opt.Identity.PodUID}
 	publisher, err := podstatus.New(podstatus.Config{
 		API: api, Pod: pod, RoleLabel: opt.RoleLabel, Log: log.WithName("publisher"),
+		// With a command, the controller reads the condition's reason, even without a readiness gate.
 		ReadinessGate: opt.ReadinessGate || opt.RequireCommand,
+		// The sidecar then gets the result of each probe of the command, whoever runs it.
 		ProbesCommand: opt.PodProbes != nil,
 	})
 	if err != nil {

@@ -101,7 +101,9 @@ func (h *Health) Healthy() (healthy bool, why string) {
 	return h.reason == "", h.reason
 }
 
-// Tolerate sets whether an unhealthy app may still act, as long as it listens.
+// Tolerate sets whether an unhealthy app may still act, as long as it listens. An app that fails as
+// soon as it is active may do so in each Pod. Unless its next term tolerates that, the role moves
+// from Pod to Pod.
 func (h *Health) Tolerate(tolerated bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
