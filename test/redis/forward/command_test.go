@@ -181,15 +181,15 @@ var _ = Describe("A command that has its stop signal", func() {
 var _ = Describe("A command whose probe has an initial delay", func() {
 	var first, second *forwardtest.Pod
 
-	start := func(delay int, wait string) {
-		workload.ForwarderArgs = []string{"--max-wait=" + wait}
+	start := func(delay int) {
+		workload.ForwarderArgs = []string{"--max-wait=30s"} // a busy machine needs many seconds to start the command
 		workload.SidecarArgs = append(workload.SidecarArgs, "--require-command",
 			fmt.Sprintf(`--app-probe={"url":"tcp://127.0.0.1:%d","initialDelaySeconds":%d}`, workload.Port.App, delay))
 		first, second = workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
 	}
 
 	It("gets its clients after that delay", func() {
-		start(3, "30s")
+		start(3)
 		began := time.Now()
 		startCommand(first)
 		Expect(visit(second)).To(Equal(firstIP))
@@ -197,9 +197,9 @@ var _ = Describe("A command whose probe has an initial delay", func() {
 	})
 
 	DescribeTable("gets a client earlier whose wait would end", func(pod **forwardtest.Pod) {
-		start(8, "10s")
+		start(24)
 		waiting := connect(*pod)
-		time.Sleep(3 * time.Second)
+		time.Sleep(7 * time.Second) // so that the delay ends after the client's wait
 		startCommand(first)
 		expectRest(waiting, firstIP)
 	}, Entry("in its own Pod", &first), Entry("in a standby", &second))
