@@ -57,18 +57,20 @@ func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
 
 	t.Log("a steps down")
 	post(t, a, "/v1/step-down?for=1s")
+	ended := awaitLeader(t, a, false)
 	began := awaitLeader(t, b, true)
+	gaps := began.Sub(ended) // a keeps the lease for its stop budget, so that its app can stop
 	board.shows("Active Pods A", numbers{lock + " b": float64(began.UnixMilli())}, 1000*gapError)
 	board.shows("Which Pod was active A", numbers{lock + " b": 1}, 0)
 	ends := numbers{lock + " step-down": 1}
 	board.shows("Ends of terms by cause A", ends, 0)
 	board.shows("Fail-overs A", numbers{lock: 0}, 0)
-	board.shows("Time without an active Pod A", numbers{lock: 0}, gapError)
+	board.shows("Time without an active Pod A", numbers{lock: gaps.Seconds()}, gapError)
 
 	t.Log("b is killed")
 	b.Crash()
-	ended := time.Now()
-	gaps := awaitLeader(t, a, true).Sub(ended)
+	ended = time.Now()
+	gaps += awaitLeader(t, a, true).Sub(ended)
 	board.shows("Which Pod was active A", numbers{lock + " a": 1}, 0)
 	board.shows("Fail-overs A", numbers{lock: 1}, 0)
 	board.shows("Ends of terms by cause A", ends, 0)
