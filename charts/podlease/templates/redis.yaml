@@ -60,6 +60,10 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      {{- if $tls.only }}
+      # BusyBox's timeout leaves an orphan in each liveness probe. The pause process reaps it, but Redis would not.
+      shareProcessNamespace: true
+      {{- end }}
       terminationGracePeriodSeconds: {{ add $times.stopAfter 10 }}
       {{- with $.Values.imagePullSecrets }}
       imagePullSecrets:
