@@ -1,4 +1,5 @@
-# Values for the first installation in production. Pass this file to each later upgrade too.
+# Values for production. Copy this file, and choose its size and zones as docs/install.md describes.
+# Give each later helm upgrade your copy, or --reuse-values.
 #
 # - It needs three machines, each with room for the requests below. With fewer, Redis Pods stay Pending.
 # - Do not add it to an installation without TLS: it would cut off the running sidecars, and their

@@ -33,12 +33,14 @@ spec:
       annotations:
         podlease.io/mode: worker
     spec:
-      topologySpreadConstraints:
-      - maxSkew: 1
-        topologyKey: kubernetes.io/hostname
-        whenUnsatisfiable: ScheduleAnyway
-        labelSelector: {matchLabels: {app: beat}}
-        matchLabelKeys: [pod-template-hash]
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: beat}}
+              matchLabelKeys: [pod-template-hash]
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:
       - name: beat

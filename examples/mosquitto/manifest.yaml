@@ -21,12 +21,14 @@ spec:
       annotations:
         podlease.io/mode: server
     spec:
-      topologySpreadConstraints:
-      - maxSkew: 1
-        topologyKey: kubernetes.io/hostname
-        whenUnsatisfiable: ScheduleAnyway
-        labelSelector: {matchLabels: {app: mosquitto}}
-        matchLabelKeys: [pod-template-hash]
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: mosquitto}}
+              matchLabelKeys: [pod-template-hash]
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:
       - name: mosquitto

@@ -38,12 +38,14 @@ spec:
         podlease.io/mode: server
         podlease.io/stop-signal: QUIT   # at TERM, nginx cuts its open requests
     spec:
-      topologySpreadConstraints:
-      - maxSkew: 1
-        topologyKey: kubernetes.io/hostname
-        whenUnsatisfiable: ScheduleAnyway
-        labelSelector: {matchLabels: {app: nginx}}
-        matchLabelKeys: [pod-template-hash]
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: nginx}}
+              matchLabelKeys: [pod-template-hash]
       securityContext: {runAsNonRoot: true, runAsUser: 65534}
       containers:
       - name: nginx
