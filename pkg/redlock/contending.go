@@ -124,11 +124,11 @@ func (m *lockStateMachine) ownerHasFailed(now time.Duration, node *nodeView) boo
 }
 
 // expectHolder assumes that the owner of the first node's key also gets the votes of the other
-// nodes. The probes of a new token show whether it did (rule 15).
+// nodes. Each of them must confirm that: see checkKeyAt.
 func (m *lockStateMachine) expectHolder(now time.Duration, first *nodeView) {
 	for i := range m.nodes {
 		node := &m.nodes[i]
-		if node.err != nil || node.quarantined(now) {
+		if node == first || node.err != nil || node.quarantined(now) {
 			continue
 		}
 		if node.owner != first.owner {
@@ -137,6 +137,7 @@ func (m *lockStateMachine) expectHolder(now time.Duration, first *nodeView) {
 			node.settingsConflict = first.settingsConflict
 		}
 		node.seen = true
+		node.askedAt = 0
 		node.expires = first.expires
 		node.freeAt = first.freeAt
 	}

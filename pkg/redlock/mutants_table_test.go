@@ -205,6 +205,18 @@ var mutants = []mutant{
 		edits: []edit{{file: "contending.go",
 			old: `tie := refusals > 0`, new: `tie := refusals < 0`}},
 	},
+	{ // rule 15
+		name: "a standby does not check a key that it only assumes", harm: "no lease .* after the keys",
+		test: "TestAFreeLockGetsAHolder",
+		edits: []edit{{file: "contending.go",
+			old: `node.askedAt = 0`, new: `node.askedAt = first.askedAt`}},
+	},
+	{ // rule 15
+		name: "a standby believes the key of an attempt that withdraws", harm: "no lease .* after the keys",
+		test: "TestAFreeLockGetsAHolder",
+		edits: []edit{{file: "watching.go",
+			old: `node.askedAt >= ended:`, new: `node.askedAt > 0:`}},
+	},
 	// These break an assumption instead of a rule, so they change no source: see TestOtherWorlds.
 	{name: "Go's clock over a suspend", harm: notExclusive, world: "go-clock"},
 	{name: "two nodes of the list swapped in one step", harm: notExclusive, world: "swap-two"},

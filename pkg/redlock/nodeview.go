@@ -20,6 +20,7 @@ type nodeView struct {
 	err              error         // why the last request failed; nil after a reply
 	failingSince     time.Duration // with err: when the first error after a reply came
 	heardAt          time.Duration // when the last reply or error came
+	askedAt          time.Duration // when the request for the last reply was sent; 0 while the key is only assumed
 	probing          bool          // a probe is under way
 	record           string        // says that the run has succeeded; empty if the node knows of no success
 
@@ -227,6 +228,7 @@ func (m *lockStateMachine) updateNodeView(now time.Duration, e event) {
 		node.settingsConflict = m.servers.settingsConflict(r.Owner)
 	}
 	node.seen = true
+	node.askedAt = e.sent.at
 	node.inQuarantine = r.InQuarantine
 	node.neverExpires = false
 	node.freeAt = now

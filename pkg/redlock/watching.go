@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"slices"
 	"time"
 
 	"github.com/podlease/podlease/internal/lease/timing"
@@ -142,13 +141,13 @@ func (m *lockStateMachine) lateBy() time.Duration {
 // expiry events of Redis arrive too late for this (rule 15).
 //
 // After split votes, the other candidates also withdraw. They release their keys long before these
-// expire.
+// expire. A key that has outlasted every attempt is not one of these.
 func (m *lockStateMachine) freeAt() time.Duration {
 	q := Quorum(len(m.nodes))
 	times := make([]time.Duration, 0, 8)
 	for i := range m.nodes {
 		node := &m.nodes[i]
-		ownerWithdraws := m.standby.failures > 0 && node.owner != "" && m.nodesWith(node.owner) < q
+		ownerWithdraws := m.standby.failures > 0 && m.doubtsKey(node) && m.nodesWith(node.owner) < q
 		switch {
 		case !node.seen || node.err != nil: // without a reply, the node counts for no quorum
 		case ownerWithdraws && !node.inQuarantine:
@@ -164,16 +163,11 @@ func (m *lockStateMachine) freeAt() time.Duration {
 // more often if the last request failed, if the settings of the key's owner conflict with this
 // candidate's, or while a second holder renews its keys.
 //
-// A new token that blocks the lock may belong to an attempt that withdraws without a notice. So it
-// probes one of these nodes again after one node timeout, and when such an attempt must have ended.
-// If the token is gone there, it probes the next one (rule 15).
+// It also checks each key that may be gone before it expires, so that it never sleeps beside a free lock
+// (rule 15).
 func (m *lockStateMachine) probeNodeAt(node *nodeView) time.Duration {
 	opt := &m.servers.opt
-	soon := node.ownerSince + opt.NodeTimeout
-	ended := soon + attemptTimeouts*opt.NodeTimeout
 	followsSecondHolder := node.seen && node.heardAt < m.secondHolder().until()
-	ownerMayWithdraw := node.owner != "" && node.heardAt < ended
-	checksNewOwner := ownerMayWithdraw && m.blocks(node.owner) && node == m.lastNodeWith(node.owner)
 	switch {
 	case node.probing:
 		return timing.Never
@@ -181,12 +175,27 @@ func (m *lockStateMachine) probeNodeAt(node *nodeView) time.Duration {
 		return node.heardAt + m.retryInterval(node)
 	case !node.seen:
 		return 0
-	case !checksNewOwner:
-		// This probe is rarely due: an attempt asks the node earlier, when the key would expire without
-		// renewals. It comes no earlier than soon, because the owner that expectHolder has assumed may
-		// need that long to reach the node.
-		return max(node.heardAt+opt.TTL+opt.TTL/20, soon)
-	case node.heardAt >= soon:
+	case m.doubtsKey(node):
+		return m.checkKeyAt(node)
+	}
+	// This probe is rarely due: an attempt asks the node earlier, when the key would expire without renewals.
+	return node.heardAt + opt.TTL + opt.TTL/20
+}
+
+// doubtsKey reports whether the node may be free, although this candidate believes that it has a key.
+func (m *lockStateMachine) doubtsKey(node *nodeView) bool { return m.checkKeyAt(node) != timing.Never }
+
+// checkKeyAt returns when the node must confirm its key, or never if it has done so. The key may be only
+// assumed (see expectHolder), or belong to an attempt that withdraws without a notice. Most attempts have
+// ended after one node timeout. The last check comes when each has ended, and its release has arrived.
+func (m *lockStateMachine) checkKeyAt(node *nodeView) time.Duration {
+	timeout := m.servers.opt.NodeTimeout
+	soon := node.ownerSince + timeout
+	ended := soon + attemptTimeouts*timeout
+	switch {
+	case node.owner == "", node.askedAt >= ended:
+		return timing.Never
+	case node.askedAt >= soon:
 		return ended
 	}
 	return soon
@@ -215,22 +224,6 @@ func (m *lockStateMachine) refreshAt(node *nodeView) time.Duration {
 		return timing.Never
 	}
 	return node.expires - timeout
-}
-
-// blocks reports whether fewer than a quorum of nodes answer and do not have this token.
-func (m *lockStateMachine) blocks(owner string) bool {
-	return m.count(func(node *nodeView) bool { return node.owner != owner && node.err == nil }) < Quorum(len(m.nodes))
-}
-
-// lastNodeWith returns the last node in the order of the lock that has this token and answers. An
-// attempt that begins at one node reaches this one late.
-func (m *lockStateMachine) lastNodeWith(owner string) *nodeView {
-	for _, i := range slices.Backward(m.order) {
-		if node := &m.nodes[i]; node.owner == owner && node.err == nil {
-			return node
-		}
-	}
-	return nil
 }
 
 // channel returns the channel for release notices that the driver must subscribe to, or an empty
