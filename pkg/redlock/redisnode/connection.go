@@ -28,7 +28,8 @@ func (l *connection) close() { _ = l.raw.Close() }
 type client struct {
 	*redis.Client
 	conn     *lentConn
-	padded   bool // the credentials have white space or a byte order mark: see Node.credentials
+	user     string // see aclUser
+	padded   bool   // the credentials have white space or a byte order mark: see Node.credentials
 	loggedIn atomic.Bool
 }
 
@@ -46,7 +47,7 @@ func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &client{conn: lend(l.stream), padded: padded}
+	c := &client{conn: lend(l.stream), user: aclUser(user, password), padded: padded}
 	readTimeout := n.cfg.DialTimeout
 	if n.patient {
 		readTimeout += slowLimit // preparePatiently ends the login first

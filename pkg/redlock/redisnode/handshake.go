@@ -18,6 +18,7 @@ func (n *Node) handshake(ctx context.Context, s *session) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+	s.user = c.user
 	conn := c.Conn()
 	defer func() { _ = conn.Close() }()
 	if err := n.initialize(ctx, s, pipeline{conn.Pipeline(), c}); err != nil {

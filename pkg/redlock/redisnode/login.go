@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -39,6 +41,48 @@ func (n *Node) connect(ctx context.Context, onLate func()) (*session, error) {
 		return n.newSession(ctx, onLate)
 	}
 	return s, err
+}
+
+// aclUser returns the user whose rights a connection has. Without a password, go-redis does not log in.
+func aclUser(user, password string) string {
+	if user == "" || password == "" {
+		return "default"
+	}
+	return user
+}
+
+// userCheckInterval is the shortest time between two calls of Config.Credentials for one connection.
+const userCheckInterval = time.Second
+
+var errUserChanged = fmt.Errorf("%w to log in as another user", errAbandoned)
+
+// onForbidden starts followUser, unless it runs. The reader must not wait for the credentials.
+func (n *Node) onForbidden(s *session) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !s.checksUser {
+		s.checksUser = true
+		n.background.Go(func() { n.followUser(s) })
+	}
+}
+
+// followUser replaces the connections if the credentials now name another user. A new password alone
+// brings no new rights, and some providers make one for each call. One forbidden key would then keep
+// breaking the connection that all locks share.
+func (n *Node) followUser(s *session) {
+	user, password, _, err := n.credentials(n.ctx)
+	if err == nil && aclUser(user, password) != s.user {
+		n.mu.Lock()
+		s.fail(errUserChanged)
+		n.mu.Unlock()
+		n.reconnectListener() // or it would miss all notices until forbiddenRetry
+		return
+	}
+
+	sleep(n.ctx, userCheckInterval)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	s.checksUser = false
 }
 
 // loginError is an error reply to the login.

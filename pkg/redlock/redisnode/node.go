@@ -59,7 +59,8 @@ type Config struct {
 	// Credentials returns user and password. Each new connection calls it, and so uses a
 	// rotated password. It must return when its context ends. An empty user means Username.
 	// Nil means no password. If the server refuses the login, the node also tries it without
-	// byte order marks, and without white space around user and password.
+	// byte order marks, and without white space around user and password. After NOPERM, the node
+	// calls it at most once a second, and logs in again if the user has changed.
 	Credentials func(ctx context.Context) (user, password string, err error)
 	// TLS returns the settings for a rediss:// address. Each new connection calls it. Nil
 	// means the certificates that the system trusts. An empty ServerName means the host of
@@ -120,7 +121,7 @@ type Node struct {
 	heldUntil     time.Time // if patient: when the callers' leases end without another renewal
 	closed        bool
 	subscriptions sync.WaitGroup
-	background    sync.WaitGroup // the calls of writeBatch and watchStall
+	background    sync.WaitGroup // the calls of writeBatch, watchStall and followUser
 
 	listening    sync.Mutex // never locked together with mu
 	listener     *listener  // nil without recent subscriptions
@@ -254,6 +255,11 @@ func (n *Node) Reconnect() {
 		n.attempt.cancel(errReconnect)
 	}
 	n.mu.Unlock()
+	n.reconnectListener()
+}
+
+// reconnectListener replaces the connection for notices.
+func (n *Node) reconnectListener() {
 	n.listening.Lock()
 	defer n.listening.Unlock()
 	switch l := n.listener; {

@@ -151,6 +151,9 @@ func (n *Node) deliver(s *session, m *message, v any, err error) error {
 	if err != nil {
 		failed := n.requestError(err)
 		m.call.done(redlock.Reply{}, failed)
+		if failed.Kind == redlock.KindPermission {
+			n.onForbidden(s)
+		}
 		return n.logRefusal(failed, err)
 	}
 	reply.KnownFor = n.watch.see(reply.ServerID)

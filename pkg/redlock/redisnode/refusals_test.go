@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -70,6 +71,23 @@ var _ = Describe("access control", func() {
 		Consistently(takes, "300ms").Should(beRefused(redlock.KindAuth))
 		password.Store("next")
 		Eventually(takes).Should(Succeed())
+	})
+
+	It("keeps its connection after NOPERM while the user stays the same", func() {
+		server := redistest.Start(GinkgoTB(), redistest.WithConfig("user lease on nopass +@all ~other:*"))
+		var calls atomic.Int32
+		newToken := func(context.Context) (string, string, error) { return "lease", fmt.Sprint(calls.Add(1)), nil }
+		began := time.Now()
+		node := open(redisnode.Config{Address: server.Addr(), Credentials: newToken})
+		connections := func() string { return server.Client().InfoMap(ctx).Item("Stats", "total_connections_received") }
+		Expect(errorOf(node, probe())).To(beRefused(redlock.KindPermission))
+		before := connections()
+		Eventually(func() int32 {
+			Expect(errorOf(node, probe())).To(beRefused(redlock.KindPermission))
+			return calls.Load()
+		}).Should(BeNumerically(">=", 3), "the login and two checks")
+		Expect(time.Since(began)).To(BeNumerically(">", time.Second))
+		Expect(connections()).To(And(Equal(before), Not(BeEmpty())))
 	})
 
 	It("uses the connection as the server's identity if INFO is forbidden", func() {

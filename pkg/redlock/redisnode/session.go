@@ -12,6 +12,7 @@ type session struct {
 	*connection
 	connectionID string // replaces the run_id if the server refuses INFO
 	runID        string // empty if the server refuses INFO
+	user         string // see aclUser
 	eligibility  eligibility
 
 	rawConn       syscall.RawConn // nil if the connection has none
@@ -35,6 +36,7 @@ type session struct {
 	answersLate  bool      // the server's last answer was late, be it a reply or the handshake
 	stall        *stall    // nil unless the node waits for late replies
 	broken       error     // why the connection is useless
+	checksUser   bool      // followUser runs
 	buffer       []byte
 }
 

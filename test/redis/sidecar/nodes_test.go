@@ -297,6 +297,25 @@ var _ = Describe("A healthy node", func() {
 	}, SpecTimeout(behaviour.Timeout))
 })
 
+// The Pods of a namespace that is restored under another name start with the old namespace's Secret.
+var _ = It("A sidecar that gets NOPERM logs in again when its credentials have changed", func(ctx SpecContext) {
+	n := nodes(1, redistest.WithUser("old", "old", "+@all ~other:* resetchannels"),
+		redistest.WithUser("new", "new", redistest.MinimalRights))
+	holder := sidecar("holder", n)
+	behaviour.ExpectActive(ctx, holder)
+	login := sidecartest.File(GinkgoTB(), "old")
+	restored := sidecar("restored", n, "--username-file="+login, "--password-file="+login)
+	Eventually(restored.Leadership).WithContext(ctx).Should(HaveField("Reason", ContainSubstring("NOPERM")))
+	Eventually(restored.Output).WithContext(ctx).Should(ContainSubstring("server forbids the subscription"))
+
+	Expect(os.Rename(sidecartest.File(GinkgoTB(), "new"), login)).To(Succeed())
+	Eventually(restored.Leadership).WithContext(ctx).Should(HaveField("Holder", "holder"))
+	Eventually(func() []string { return n[0].Client().PubSubChannels(ctx, lockKey+":*").Val() }).
+		WithContext(ctx).ShouldNot(BeEmpty(), "the standby gets no release notices")
+	holder.Terminate()
+	behaviour.ExpectActive(ctx, restored)
+}, SpecTimeout(behaviour.Timeout))
+
 func expectVotes(ctx SpecContext, c *sidecartest.Sidecar, n int) {
 	GinkgoHelper()
 	Eventually(func(g Gomega) {
