@@ -32,7 +32,7 @@ type message struct {
 	size     int
 	sent     time.Time
 	giveUpAt time.Time // when a reply becomes useless
-	late     bool      // the message was under way when a stall began
+	late     bool      // the message was under way during a stall
 }
 
 // isRequest reports whether the message comes from a caller, and not from the node itself.
@@ -103,7 +103,7 @@ func (n *Node) write(s *session, m message) bool {
 	s.unanswered = append(s.unanswered, m)
 	s.lastSent = m.sent
 	s.inFlight += m.size
-	if s.readDeadline.IsZero() {
+	if s.readDeadline.IsZero() && !m.late { // a deadline would begin a second stall within the first
 		s.setReadDeadline(m.giveUpAt)
 	}
 	return true

@@ -319,7 +319,7 @@ func (n *Node) deadlineError(what string) *redlock.NodeError {
 	return n.nodeError(redlock.KindTimeout, "", notExecutedError{deadlineError(what)})
 }
 
-// unsent is a message that the node does not send, and the reason.
+// unsent is a queued message that fails without a reply, and the reason.
 type unsent struct {
 	message
 	err error
@@ -333,7 +333,7 @@ func (n *Node) flush() (rejected []unsent) {
 		return nil
 	}
 	if s.stall != nil && s.broken == nil { // after a break, requests wait for the next connection
-		return n.refuseDuringStall()
+		return n.refuseDuringStall(s)
 	}
 	if again := s.popResends(); again != nil {
 		n.queue = append(again, n.queue...)

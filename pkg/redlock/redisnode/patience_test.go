@@ -105,6 +105,35 @@ var _ = Describe("With TLS, a node", func() {
 		Entry("if the server lacks the script", true),
 	)
 
+	DescribeTable("writes a release behind a late renewal, once", func(ctx SpecContext, exits bool) {
+		cfg.Address = server.URL()
+		connect()
+		Eventually(func() error { return errorOf(node, take("a")) }).Should(Succeed())
+		server.Freeze()
+		Expect(errorOf(node, renewal(time.Minute))).To(beLate)
+
+		answers := start(node, time.Hour, release("a"))
+		Expect((<-answers).err).To(beLate)
+		Expect(errorOf(node, release("a"))).To(beRefused(redlock.KindTimeout))
+		withdrawal := redlock.Request{Op: redlock.OpRelease, Keys: keys, Token: "b"}
+		Expect(errorOf(node, withdrawal)).To(beRefused(redlock.KindTimeout))
+		Consistently(answers, 2*redisnode.DefaultNodeTimeout).Should(BeEmpty(), "a second answer")
+
+		if exits {
+			Expect(node.Close()).To(Succeed())
+		}
+		server.Thaw()
+		Eventually(func() (int64, error) { return server.Client().Exists(ctx, keys.Lock).Result() }).Should(BeZero())
+		if !exits {
+			Eventually(func() (redlock.Reply, error) { return do(node, probe()) }).
+				Should(HaveField("Outcome", redlock.Absent))
+		}
+		Expect(answers).To(BeEmpty())
+	},
+		Entry("if its process stays", false),
+		Entry("if its process exits", true),
+	)
+
 	It("keeps its place in the queue of handshakes", func() {
 		waitInHandshake()
 		server.Thaw()

@@ -4,10 +4,13 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/podlease/podlease/pkg/redlock"
 )
 
 // stall is the time in which a patient node waits for late replies, only to discard them. It refuses
-// new requests meanwhile, so each client has at most one batch in a slow server's queue.
+// new requests meanwhile, so each client has at most one batch in a slow server's queue, and the
+// releases of its leases.
 type stall struct {
 	began time.Time
 	end   context.CancelFunc // stops watchStall
@@ -73,19 +76,46 @@ func (n *Node) watchStall(ctx context.Context, s *session, watched *stall) {
 	}
 }
 
-// refuseDuringStall removes the requests from the queue, and returns them. The node's own commands
-// stay, or a stall would skip a check of the server's eligibility. It needs n.mu.
-func (n *Node) refuseDuringStall() (refused []unsent) {
+// refuseDuringStall removes the requests from the queue, and returns them with their errors. The node's
+// own commands stay, or a stall would skip a check of the server's eligibility. It needs n.mu.
+func (n *Node) refuseDuringStall(s *session) (refused []unsent) {
 	var own []message
 	for _, m := range n.queue {
-		if !m.isRequest() {
+		switch {
+		case !m.isRequest():
 			own = append(own, m)
-			continue
+		case n.followsLateRequests(s, &m):
+			n.writeLate(s, m)
+			refused = append(refused, unsent{m, n.requestError(errServerLate)}) // the outcome is unknown
+		default:
+			refused = append(refused, unsent{m, n.unreachableError(errServerLate)})
 		}
-		refused = append(refused, unsent{m, n.unreachableError(errServerLate)})
 	}
 	n.queue = own
 	return refused
+}
+
+// followsLateRequests reports whether m is the first release of a lease in this stall (rule 12). Its
+// process may exit before the stall ends. The server would then run only the late renewal, and the
+// standbys would wait for a whole TTL. It needs n.mu.
+func (n *Node) followsLateRequests(s *session, m *message) bool {
+	req := &m.call.req
+	endsLease := req.Op == redlock.OpRelease && req.Notice != ""
+	if !endsLease || s.inFlight >= maxInFlight || n.checkSendable(m, time.Now()) != nil {
+		return false
+	}
+	return !slices.ContainsFunc(s.unanswered, func(sent message) bool {
+		return sent.call.req.Op == redlock.OpRelease && sent.call.req.Token == req.Token
+	})
+}
+
+// writeLate sends a request whose reply the stall discards. It needs n.mu.
+func (n *Node) writeLate(s *session, m message) {
+	m.late = true
+	n.write(s, m) // fails only on an idle connection
+	if len(s.buffer) > 0 {
+		s.writeBuffer() // the process may exit before writeBatch runs
+	}
 }
 
 // endStall lets the connection take requests again. This method and the next need the node's mutex.

@@ -192,3 +192,26 @@ func exists(ctx SpecContext, n *redistest.Server, key string) bool {
 	Expect(err).NotTo(HaveOccurred())
 	return count > 0
 }
+
+// The lease outlasts the spec, so only the release lets the standby become active.
+var _ = It("With TLS, a holder that exits during a stall of Redis still releases", func(ctx SpecContext) {
+	ca := redistest.NewCA(GinkgoTB())
+	n := nodes(1, redistest.WithTLS(ca))
+	holder := sidecar("holder", n, "--tls-ca-file="+ca.File, "--stop-budget=100ms")
+	behaviour.ExpectActive(ctx, holder)
+	standby := sidecar("standby", n, "--tls-ca-file="+ca.File)
+	Eventually(standby.Leadership).WithContext(ctx).Should(HaveField("Holder", "holder"))
+	timeouts := func() float64 {
+		count, _, err := holder.Metric(ctx, "podlease_node_errors_total", `kind="timeout"`)
+		Expect(err).NotTo(HaveOccurred())
+		return count
+	}
+
+	before := timeouts()
+	n[0].Freeze()
+	Eventually(timeouts).WithContext(ctx).Should(BeNumerically(">", before), "a renewal is late")
+	holder.Terminate()
+	Expect(holder.ExitCode(ctx)).To(BeZero())
+	n[0].Thaw()
+	behaviour.ExpectActive(ctx, standby)
+}, SpecTimeout(behaviour.Timeout))
