@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
@@ -85,7 +87,7 @@ func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
 func (c *client) handshakeError(err error) error {
 	switch {
 	case !isReply(err):
-		return &handshakeError{firstBytes: c.conn.firstBytes, err: cmp.Or(c.conn.failure, err)}
+		return &handshakeError{firstBytes: c.conn.firstBytes, err: cmp.Or(c.conn.failure, c.conn.unreadAlert(err), err)}
 	case !c.loggedIn.Load():
 		return &loginError{err, c.padded}
 	}
@@ -145,6 +147,20 @@ func (c *lentConn) Read(p []byte) (int, error) {
 func (c *lentConn) awaitReply() error {
 	_, err := c.ahead.Peek(1)
 	return err
+}
+
+// unreadAlert returns the alert that the server sent before a write failed, or nil. With TLS 1.3, a
+// server rejects a client's certificate after the handshake. Its reset often breaks the login, and
+// would look like a restart.
+func (c *lentConn) unreadAlert(writeErr error) error {
+	if _, secured := c.Conn.(*tls.Conn); !secured || !connectionClosed(writeErr) {
+		return nil
+	}
+	_ = c.SetReadDeadline(time.Now().Add(DefaultDialTimeout))
+	if err := c.awaitReply(); isAlert(err) {
+		return err
+	}
+	return nil
 }
 
 // Close leaves the connection to its owner.

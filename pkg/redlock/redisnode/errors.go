@@ -181,7 +181,6 @@ func diagnoseReply(msg string) (redlock.ErrorKind, string) {
 func classifyTLS(err error) (redlock.ErrorKind, string) {
 	var (
 		record    tls.RecordHeaderError
-		alert     *net.OpError
 		authority x509.UnknownAuthorityError
 		hostname  x509.HostnameError
 		invalid   x509.CertificateInvalidError
@@ -196,13 +195,19 @@ func classifyTLS(err error) (redlock.ErrorKind, string) {
 		return redlock.KindTLS, "the certificate comes from an authority that is not trusted: give its CA file"
 	case errors.As(err, &invalid):
 		return redlock.KindTLS, "the server's certificate is expired or invalid: renew it, and check the clocks"
-	case errors.As(err, &alert) && alert.Op == "remote error": // how crypto/tls reports an alert
+	case isAlert(err):
 		return redlock.KindTLS, "the server refused the client's TLS handshake: " +
 			"it may require a client certificate, or another CA"
 	case errors.As(err, &material):
 		return redlock.KindTLS, "check the certificate, key and CA files"
 	}
 	return "", ""
+}
+
+// isAlert reports whether the server has sent a TLS alert. crypto/tls exports no type for that.
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
 }
 
 func classifyNetwork(err error) (redlock.ErrorKind, string) {

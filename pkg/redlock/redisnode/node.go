@@ -53,6 +53,7 @@ type Config struct {
 	// DialTimeout bounds connecting, TLS and the handshake together. 0 means
 	// DefaultDialTimeout. With 0 and a rediss:// address, a node on Linux also spares a slow server
 	// new handshakes: it waits up to 30 s for one, and keeps its connection after a late reply.
+	// Without a lease, it also pauses for up to 8 s after repeated errors of certificates or logins.
 	DialTimeout time.Duration
 	// Username is used if neither the address nor Credentials gives a user.
 	Username string

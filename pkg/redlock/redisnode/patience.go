@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -111,39 +112,49 @@ func (n *Node) nameHasLeft(ctx context.Context, server net.Addr) bool {
 	return err == nil && isTCP && !slices.ContainsFunc(answers, tcp.IP.Equal)
 }
 
-// dialPacer counts the connections in a row that a server has accepted, and then left without an
-// answer.
+// dialPacer counts the connections in a row that have cost a server a TLS handshake in vain: the
+// server left them without an answer, or one side rejected the other.
 type dialPacer struct {
-	silences int
-	server   net.Addr
+	failures  int
+	pauseEnds time.Time
+	silent    net.Addr // the server, if the last failure was a silence
 }
 
-// record notes why a connection, or an attempt to connect, has ended.
-func (p *dialPacer) record(err error) {
-	silence, ok := errors.AsType[silenceError](err)
-	if !ok {
-		*p = dialPacer{} // a refused connection costs the server nothing, so it is retried quickly
+// pace notes in p why a connection, or an attempt to connect, has ended.
+func (n *Node) pace(p *dialPacer, err error) {
+	silence, isSilence := errors.AsType[silenceError](err)
+	wastedHandshake := n.patient && (isSilence || isRejection(err))
+	if !wastedHandshake {
+		// A restarting server, or its proxy, refuses, resets or closes connections. That costs it nothing,
+		// and its quarantine begins only when the node has seen it.
+		*p = dialPacer{}
 		return
 	}
-	p.silences++
-	p.server = silence.server
-}
-
-// pause returns how long to wait before the next connection. One silence may be the fault of that
-// connection, so the pause begins with the second.
-func (p *dialPacer) pause() time.Duration {
-	if p.silences < 2 {
-		return 0
+	p.failures++
+	p.silent = silence.server
+	if p.failures > 1 { // one failure may be the fault of that connection
+		pause := min(time.Second<<min(p.failures-1, 10), longestDialPause)
+		p.pauseEnds = time.Now().Add(jitter(pause))
 	}
-	return jitter(min(time.Second<<min(p.silences-1, 10), longestDialPause))
 }
 
-// awaitTurn waits for the pause of p, and so leaves a slow server to the holders of leases.
+// isRejection reports whether a connection has ended with a bad certificate, a TLS alert or an error
+// reply. The next one will probably end in the same way.
+func isRejection(err error) bool {
+	_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	return badCertificate || isAlert(err) || isReply(err) || errors.Is(err, errAfterRefusal)
+}
+
+// pauses reports whether the next connection has to wait.
+func (p *dialPacer) pauses() bool { return time.Now().Before(p.pauseEnds) }
+
+// awaitTurn waits for the pause of p, and so leaves the server to the holders of leases.
 func (n *Node) awaitTurn(ctx context.Context, p dialPacer) {
-	ctx, cancel := context.WithTimeout(ctx, p.pause())
+	ctx, cancel := context.WithDeadline(ctx, p.pauseEnds)
 	defer cancel()
-	for ctx.Err() == nil {
-		if n.servesLease() || n.nameHasLeft(ctx, p.server) {
+	for ctx.Err() == nil && !n.servesLease() {
+		// A rejection may last for days, and must not cost the DNS a look-up each second.
+		if p.silent != nil && n.nameHasLeft(ctx, p.silent) {
 			return
 		}
 		sleep(ctx, pathInterval)

@@ -232,6 +232,51 @@ var _ = Describe("With TLS, a node", func() {
 		}).Within(longTimeout).Should(BeNumerically(">=", 4))
 		Expect(time.Since(began)).To(BeNumerically(">", time.Second+2*time.Second), "the shortest two pauses")
 	})
+
+	Context("whose password is wrong", func() {
+		BeforeEach(func() { cfg.Credentials = credentials("lease", "secret") })
+
+		It("dials less and less often, and logs in once the password is right", func(ctx SpecContext) {
+			began := time.Now()
+			create()
+			Eventually(proxy.Handshakes).Should(BeNumerically(">=", 4))
+			Expect(time.Since(began)).To(BeNumerically(">", time.Second+2*time.Second), "the shortest two pauses")
+			Expect(errorOfProbe()).To(beRefused(redlock.KindAuth))
+			Expect(server.Client().Do(ctx, "ACL", "SETUSER", "lease", "on", ">secret", "+@all", "~*").Err()).To(Succeed())
+			Eventually(errorOfProbe).Should(Succeed())
+		})
+
+		// With pauses, ten handshakes would take 27 s or more.
+		It("does not pause for a holder", func() {
+			create()
+			Expect(errorOf(node, renewal(time.Minute))).To(HaveOccurred())
+			Eventually(proxy.Handshakes).Should(BeNumerically(">=", 10))
+		})
+	})
+
+	It("sees the alert for a missing certificate, also if a reset breaks its login", func(ctx SpecContext) {
+		Expect(server.Client().ConfigSet(ctx, "tls-auth-clients", "yes").Err()).To(Succeed())
+		trust, _ := cfg.TLS()
+		trust.Certificates = nil
+		cfg.Address = server.URL()
+		for range 30 { // the reset comes first about every third time
+			node := open(cfg)
+			Expect(errorOf(node, probe())).To(beRefused(redlock.KindTLS, "certificate required"))
+			Expect(node.Close()).To(Succeed())
+		}
+	})
+
+	It("does not pause while a proxy closes its connections", func() {
+		var attempts atomic.Int32
+		trust := cfg.TLS
+		cfg.TLS = func() (*tls.Config, error) {
+			attempts.Add(1)
+			return trust()
+		}
+		server.Kill()
+		create()
+		Eventually(attempts.Load).Should(BeNumerically(">=", 10))
+	})
 })
 
 // nameserver is the only DNS of this package's tests, or nil.

@@ -179,6 +179,8 @@ func (n *Node) logNoPublish(reason string) {
 		"node", n.Name(), "reason", plaintext.Reply(reason), "hint", hint)
 }
 
+var errAfterRefusal = fmt.Errorf("%w after the server answered an earlier request", errAbandoned)
+
 // logRefusal logs once why the node answers but does not vote. It returns an error if a new
 // connection may help: the server's role changed, the name belongs to another server now, or
 // the credentials changed.
@@ -195,7 +197,7 @@ func (n *Node) logRefusal(failed *redlock.NodeError, err error) error {
 	switch {
 	case errors.Is(err, errUnexpectedReply),
 		failed.Kind == redlock.KindReadOnly, failed.Kind == redlock.KindUnfit, failed.Kind == redlock.KindAuth:
-		return fmt.Errorf("%w after the server answered an earlier request with: %s", errAbandoned, err.Error())
+		return fmt.Errorf("%w with: %s", errAfterRefusal, err.Error())
 	}
 	return nil
 }

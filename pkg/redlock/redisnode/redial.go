@@ -124,7 +124,7 @@ func (w *worker) connected(r dialResult) {
 	defer w.endConnecting()
 	w.tries++
 	if err != nil {
-		w.pacer.record(err)
+		w.n.pace(&w.pacer, err)
 		w.redial.Reset(backoff(w.tries))
 		w.noteDialError(err)
 		return
@@ -152,13 +152,17 @@ func (w *worker) lost(l lostSession) {
 	if worked || wantsNewConnection(l.reason) {
 		w.tries = 0
 	}
-	if l.answered {
+
+	// A server that refuses each take has answered too, but would get a handshake for each attempt.
+	refusedSoon := errors.Is(l.reason, errAfterRefusal) && time.Since(l.connectedAt) < longestDialPause
+	if l.answered && !refusedSoon {
 		w.pacer = dialPacer{}
 	}
-	w.pacer.record(l.reason)
-	if w.pacer.pause() > 0 {
+	w.n.pace(&w.pacer, l.reason)
+	if w.pacer.pauses() {
 		w.dialErr = l.reason // no caller may wait through the pause
 	}
+
 	w.session = nil
 	w.lastErr = l.reason
 	w.recheck.Stop()

@@ -222,6 +222,7 @@ func (l *listener) run(ctx context.Context) {
 		answered, err := l.listen(ctx)
 		if answered {
 			tries = 0
+			pacer = dialPacer{}
 		}
 		if ctx.Err() != nil {
 			return
@@ -230,8 +231,8 @@ func (l *listener) run(ctx context.Context) {
 		if l.n.isForbidden(err) {
 			wait = forbiddenRetry
 		}
+		l.n.pace(&pacer, err)
 		sleep(ctx, wait)
-		pacer.record(err)
 		l.n.awaitTurn(ctx, pacer)
 	}
 }
