@@ -16,9 +16,10 @@ const (
 	// addressLife does not depend on the TTL, so the key that expires last is the newest one.
 	addressLife = 30 * time.Second
 	// The holder writes the key once in each refreshInterval, and a standby reads it. Both use
-	// urgentInterval while connections may wait for that.
+	// urgentInterval while connections may wait for that, unless a search says slowInterval.
 	refreshInterval = 5 * time.Second
 	urgentInterval  = 50 * time.Millisecond
+	slowInterval    = time.Second
 	maxFieldLength  = 64
 	// maxFormer is how many former holders a new one notifies.
 	maxFormer = 4
@@ -94,16 +95,17 @@ func (d *directory) publish(value string) {
 	d.sentAt = 0
 }
 
-// refresh sends the requests that are due, and returns the time until the next ones.
-func (d *directory) refresh(now time.Duration, seeking bool) time.Duration {
+// refresh sends the requests that are due, and returns the time until the next ones. A standby reads
+// once in each readInterval.
+func (d *directory) refresh(now, readInterval time.Duration) time.Duration {
 	op := redlock.OpProbe
+	interval := readInterval
 	if d.own != "" {
 		op = redlock.OpTake
-		seeking = !d.published() // the clients of standbys may wait for the address
-	}
-	interval := refreshInterval
-	if seeking {
-		interval = urgentInterval
+		interval = refreshInterval
+		if !d.published() { // the clients of standbys may wait for the address
+			interval = urgentInterval
+		}
 	}
 	if d.sentAt == 0 || now >= d.sentAt+interval {
 		d.sentAt = now

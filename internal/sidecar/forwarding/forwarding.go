@@ -31,6 +31,8 @@ type Config struct {
 	Lock   string
 	Locker *redlock.Locker
 	PodIP  netip.Addr
+	// Grace is how long a holder may take to end its term.
+	Grace time.Duration
 	// HasCommand reports whether a command runs under podlease exec.
 	HasCommand func() bool
 	// StepsDown and Probed are as in Settings.
@@ -48,6 +50,7 @@ type Forwarder struct {
 	secret    string
 	wake      chan struct{}
 	directory *directory // only Run uses it
+	search    search     // the same
 
 	mu      sync.Mutex // never call the candidate while it is locked
 	permits *Permits
@@ -67,6 +70,7 @@ func New(cfg Config) *Forwarder {
 			TTL: opt.TTL, RenewInterval: opt.RenewInterval, StopBudget: opt.StopBudget,
 			StepsDown: cfg.StepsDown, Probed: cfg.Probed,
 		}),
+		search: search{ttl: opt.TTL, grace: cfg.Grace, heldAt: boottime.Now()},
 		secret: rand.Text(), orders: protocol.NewMailbox[protocol.Order](),
 	}
 }
@@ -219,9 +223,13 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 	f.mu.Lock()
 	u := f.permits.Update(now, facts)
 	orders := f.orders
-	seeking := f.permits.report.Seeking || f.lingers
+	readInterval := f.search.advance(now, facts.Leadership, f.permits.report.Seeking)
+	if f.lingers {
+		readInterval = urgentInterval
+	}
 	f.holderKnown = u.Term == "" && facts.Other.IP.IsValid() && facts.Other.IP != f.cfg.PodIP
 	f.mu.Unlock()
+
 	var address string
 	if u.Term != "" { // also while requests finish, so that the forwarder sees the standbys' waiting clients
 		address = formatHolder(protocol.Holder{IP: f.cfg.PodIP, Term: u.Term, Secret: f.secret})
@@ -232,8 +240,9 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 	if u.Due && f.stands(u, f.facts(candidate)) {
 		orders.Put(u.Order)
 	}
+
 	f.directory.publish(address)
-	return min(u.Next-now, f.directory.refresh(now, seeking))
+	return min(u.Next-now, f.directory.refresh(now, readInterval))
 }
 
 func (f *Forwarder) facts(candidate Candidate) Facts {
