@@ -26,8 +26,9 @@ takes over until you run podlease resume. With the mode ask, only the task that 
 Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the
 ConfigMap ` + pauses.ConfigMap + `.
 ` + pauseRights + `
-Without permission to get pods/proxy, or with an old sidecar, the command gets no confirmation. It
-then waits for the label standby and the grace period, and warns.
+The command gets no confirmation without permission to get pods/proxy, from an old sidecar, or if a
+firewall keeps the API server from port 8484 of all sidecars. It then waits for the label standby
+and the grace period, and warns.
 
 If other clusters or namespaces share the lock, pause it in each of them. With permission to get
 pods/proxy, the command watches for a holder there.
@@ -85,8 +86,9 @@ func (t *tool) pause(
 	}
 	if len(assumed) > 0 {
 		fmt.Fprintf(t.Stderr, "warning: the grace period has passed, but only the role label shows that the app has "+
-			"stopped in %s: for a confirmation, you need permission to get pods/proxy, and a current sidecar in a "+
-			"container named podlease\n", strings.Join(assumed, ", "))
+			"stopped in %s: for a confirmation, you need permission to get pods/proxy, a current sidecar in a "+
+			"container named podlease, and no firewall between the API server and the sidecar's port %s\n",
+			strings.Join(assumed, ", "), candidates[0].Port())
 	}
 	watched, err := r.WatchOthers(ctx, candidates)
 	shared := slices.ContainsFunc(candidates, cluster.Candidate.MayShareLock)

@@ -67,7 +67,7 @@ func (w *world) withOneReplica() {
 }
 
 func (w *world) withoutAnswers() {
-	none := cluster.Answer{Err: errors.New("forbidden")}
+	none := cluster.Answer{Err: errors.New("no reply")}
 	w.a.answer, w.b.answer, w.c.answer = none, none, none
 }
 

@@ -24,14 +24,15 @@ import (
 // ConfirmPause waits until no app works in the paused Pods, or in new Pods of their lock. The error
 // names each Pod that has not confirmed that within the timeout.
 //
-// assumed names the Pods whose sidecars the user may not ask, or that are too old to confirm. They
-// have been standbys for their grace period.
+// assumed names the Pods whose sidecars the user may not ask, are behind a firewall, or are too old
+// to confirm. They have been standbys for their grace period.
 func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (assumed []string, err error) {
 	const unconfirmed = "the pause stays, but it is not confirmed, so an app may still work: %w"
-	w := pauseWait{Request: r, pods: map[types.UID]*progress{}}
+	w := &pauseWait{Request: r, pods: map[types.UID]*progress{}}
 	for _, c := range paused {
 		w.pods[c.UID] = &progress{annotated: true}
 	}
+
 	// A resume from a moment ago may still reach a sidecar, and a Pod may just be starting.
 	if err := sleep(ctx, podview.DeliveryTime); err != nil {
 		return nil, fmt.Errorf(unconfirmed, err)
@@ -40,9 +41,11 @@ func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (
 	if err != nil {
 		return nil, fmt.Errorf(unconfirmed, err)
 	}
+
 	all, err := r.poll(ctx, r.ask(ctx, present), wait{
 		timeout: r.Timeout, mayFinish: w.mayFinish,
 		done: func(all pods) bool {
+			w.anyAnswered = w.anyAnswered || slices.ContainsFunc(all, pod.answered)
 			for _, p := range all {
 				w.observe(ctx, p)
 			}
@@ -53,12 +56,13 @@ func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (
 	if err != nil {
 		return nil, fmt.Errorf(unconfirmed, err)
 	}
+
 	var missing []string
 	for _, p := range all {
 		if w.awaits(p) {
 			missing = append(missing, "pod "+p.ID()+": "+w.pods[p.UID].waitsFor)
 		}
-		if p.cannotConfirm() {
+		if w.cannotConfirm(p) {
 			assumed = append(assumed, p.ID())
 		}
 	}
@@ -73,6 +77,9 @@ func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (
 type pauseWait struct {
 	Request
 	pods map[types.UID]*progress
+	// anyAnswered stays true once a sidecar has answered. Otherwise, a later failure of all sidecars
+	// would look like a firewall.
+	anyAnswered bool
 }
 
 // progress is how far the pause of one Pod has got.
@@ -82,34 +89,36 @@ type progress struct {
 	stoppedBy time.Time // the end of the grace period of a standby that cannot confirm; zero for other Pods
 }
 
-func (w pauseWait) awaits(p pod) bool { return w.pods[p.UID].waitsFor != "" }
+func (w *pauseWait) awaits(p pod) bool { return w.pods[p.UID].waitsFor != "" }
 
-func (w pauseWait) mayFinish(p pod) bool {
+func (w *pauseWait) mayFinish(p pod) bool {
 	// No annotation reaches a deleted Pod, so its app may work until the end of its grace period.
 	ends := p.DeletionTimestamp != nil && time.Now().Before(p.DeletionTimestamp.Time) && !podview.Stranded(p.Pod)
 	return w.awaits(p) && (ends || !w.pods[p.UID].stoppedBy.IsZero())
 }
 
 // observe updates the progress of a Pod, and prints what the command waits for.
-func (w pauseWait) observe(ctx context.Context, p pod) {
+func (w *pauseWait) observe(ctx context.Context, p pod) {
 	seen := cmp.Or(w.pods[p.UID], &progress{})
 	w.pods[p.UID] = seen
 	if !seen.annotated { // only once, or this would undo another user's resume
 		seen.annotated = p.hasPauseAnnotation() ||
 			w.Cluster.Annotate(ctx, p.Candidate, pauses.ReasonsOf(p.Annotations).OwnKey(), annotations.True) == nil
 	}
-	why := p.whyAppMayWork()
+
+	why := w.whyAppMayWork(p)
 	// After a loss, an app may need up to a TTL, even if its grace period is shorter.
 	grace := max(p.gracePeriod(), nodelist.TTL(p.Pod))
 	switch {
-	case why != "" || !p.cannotConfirm():
+	case why != "" || !w.cannotConfirm(p):
 		seen.stoppedBy = time.Time{}
 	case seen.stoppedBy.IsZero():
 		seen.stoppedBy = time.Now().Add(grace)
 	}
 	if time.Now().Before(seen.stoppedBy) {
-		why = fmt.Sprintf("it is a standby, but its app has %v to stop", grace)
+		why = fmt.Sprintf("it is a standby, but its app has %v to stop; %s", grace, w.whyNoConfirmation(p))
 	}
+
 	if why != "" && why != seen.waitsFor && !p.isFinishingWork() { // poll announces a finishing app
 		w.Printf("waiting for pod %s: %s", p.ID(), why)
 	}
@@ -117,7 +126,7 @@ func (w pauseWait) observe(ctx context.Context, p pod) {
 }
 
 // whyAppMayWork returns what speaks against the pause of a Pod, or an empty string.
-func (p pod) whyAppMayWork() string {
+func (w *pauseWait) whyAppMayWork(p pod) string {
 	switch {
 	case !p.hasPauseAnnotation():
 		return "its annotation " + annotations.Paused + " is not true"
@@ -129,9 +138,11 @@ func (p pod) whyAppMayWork() string {
 		return "its sidecar does not know yet that the app has stopped"
 	case podview.Stranded(p.Pod):
 		return "its machine is silent"
-	case p.cannotConfirm() && p.Label() == annotations.RoleActive:
+	case w.cannotConfirm(p) && p.Label() == annotations.RoleActive:
 		return "its role label is still active"
-	case p.cannotConfirm():
+	case w.behindFirewall(p) && p.Label() != annotations.RoleStandby:
+		return "it lacks the role label standby, and " + w.whyNoConfirmation(p)
+	case w.cannotConfirm(p):
 		return ""
 	case p.DeletionTimestamp != nil:
 		return "it is being deleted, and has not ended"
@@ -148,9 +159,29 @@ func (p pod) hasPauseAnnotation() bool {
 }
 
 // cannotConfirm reports whether the tool can get no confirmation from a Pod, although nothing has failed.
-func (p pod) cannotConfirm() bool {
+func (w *pauseWait) cannotConfirm(p pod) bool { return w.whyNoConfirmation(p) != "" }
+
+// whyNoConfirmation returns the cause for cannotConfirm, or an empty string.
+func (w *pauseWait) whyNoConfirmation(p pod) string {
 	oldSidecar := p.answer.Pause == "" && p.inState(election.StatePaused, election.StateRan, election.StateShuttingDown)
-	return oldSidecar || apierrors.IsForbidden(p.answer.Err) || !p.SidecarKnown()
+	switch {
+	case oldSidecar:
+		return "its sidecar is too old to confirm"
+	case apierrors.IsForbidden(p.answer.Err):
+		return "a confirmation needs permission to get pods/proxy"
+	case !p.SidecarKnown():
+		return "a confirmation needs a container named " + podview.ContainerName
+	case w.behindFirewall(p):
+		return "no sidecar answers the API server, so a firewall or a NetworkPolicy may block port " + p.Port()
+	}
+	return ""
+}
+
+// behindFirewall reports whether the Pod's sidecar runs, but the API server has reached no sidecar
+// of the lock. If it reaches another one, this one may be frozen or cut off.
+func (w *pauseWait) behindFirewall(p pod) bool {
+	wasDialed := p.NotRunning() == "" && !apierrors.IsForbidden(p.answer.Err)
+	return wasDialed && !w.anyAnswered
 }
 
 // neverStarted reports whether the app has never run, and its sidecar will read the annotations first.

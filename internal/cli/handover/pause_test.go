@@ -115,6 +115,41 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 			w.a.Status.ContainerStatuses = []corev1.ContainerStatus{running}
 			w.a.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
 		}, timeout, "(pod shop/a: its machine is silent)"},
+		"behind a firewall, the grace period begins with the label": {func(w *world) {
+			w.withoutAnswers()
+			become(w.a, election.StateActive)
+			w.after(atOnce+time.Second, func() { become(w.a, election.StatePaused) })
+		}, grace + time.Second, "[shop/a shop/b shop/c] <nil>"},
+		"behind a firewall, a Pod has never started": {
+			func(w *world) { w.withoutAnswers(); withoutSidecar(w) }, grace, "[shop/b shop/c] <nil>",
+		},
+		"behind a firewall, the label stays active": {
+			func(w *world) { w.withoutAnswers(); become(w.a, election.StateActive) },
+			grace + time.Minute, "(pod shop/a: its role label is still active)",
+		},
+		"behind a firewall, the label is missing": {
+			func(w *world) { w.withoutAnswers(); w.a.Labels = nil }, grace + time.Minute, "(pod shop/a: it lacks the role label",
+		},
+		"behind a firewall, a sidecar has crashed": {func(w *world) {
+			w.withoutAnswers()
+			withoutSidecar(w)
+			w.a.Status.ContainerStatuses = []corev1.ContainerStatus{running}
+		}, grace + time.Minute, "(pod shop/a: the sidecar does not run)"},
+		"behind a firewall, a machine becomes silent": {func(w *world) {
+			w.withoutAnswers()
+			w.a.Status.ContainerStatuses = []corev1.ContainerStatus{running}
+			w.after(time.Minute, func() {
+				w.a.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
+			})
+		}, grace + time.Minute, "(pod shop/a: its machine is silent)"},
+		"sidecars that have answered are not behind a firewall": {func(w *world) {
+			w.a.answer.Pause = sidecarclient.PausePending
+			w.after(atOnce+time.Second, w.withoutAnswers)
+		}, timeout, "(pod shop/a: its sidecar does not answer"},
+		"a late answer shows that there is no firewall": {func(w *world) {
+			w.withoutAnswers()
+			w.after(atOnce+time.Second, func() { w.b = confirmedPod("b") })
+		}, timeout + time.Second, "(pod shop/a: its sidecar does not answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
