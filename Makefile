@@ -23,6 +23,7 @@ MODULES := . $(filter-out $(TOOL_MODULES),$(patsubst %/go.mod,%,$(shell find exa
 FUZZFOR ?= 1m
 SIMFOR ?= 1h
 SIMFIRST ?= $(shell date +%s)
+REPEATMINUTES ?= 60
 FAULTSFOR ?= 20m
 FAULTSSEED ?= $(shell date +%s)
 OPERATIONSFOR ?= 1h
@@ -31,6 +32,8 @@ INJECTED ?= 5000
 # The fault specs mostly wait, so two cores can run three at once.
 FAULTS := go run github.com/onsi/ginkgo/v2/ginkgo --procs 3 --no-color --timeout 24h
 GOTESTSUM_FLAGS ?= --format pkgname
+# The compiler is faster if it collects its garbage only near a limit. Go's cache ignores these settings.
+COMPILING := GOGC=800 GOMEMLIMIT=1GiB hack/with-progress compiling
 
 ##@ Use
 
@@ -77,11 +80,15 @@ linux:
 	@[[ $$(uname -s) == Linux ]] || { echo "the tests need Linux, not $$(uname -s): run them in a container or a VM" >&2; exit 2; }
 
 .PHONY: test
-test: linux $(GOTESTSUM) ## Run the unit tests of every program, and the tests on real Redis
-	@hack/packages redis-server:redis-server gcc:build-essential python3:python3
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test all
+test: linux ## Run the unit tests of every program, and the tests on real Redis
+	@echo "Running the unit tests and the tests on real Redis. On two cores, a first run takes about 10 minutes, later ones 3."
+	@hack/with-progress installing hack/packages redis-server:redis-server python3:python3
+	@$(COMPILING) $(MAKE) --silent $(GOTESTSUM)
+	@$(COMPILING) hack/test compile
+	@hack/with-progress testing $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test all
 	@printf '\nLeft out (test/README.md has all suites):\n'; printf '  %-19s %s\n' \
 	  'make envtest' 'the core on envtest and Redis containers, and the rest of test/apiserver' \
+	  'make test-race' 'these tests with the race detector (needs gcc)' \
 	  'make test-chart' 'the Helm chart' \
 	  'make faults sim' 'faults of real processes; long searches, and mutants' \
 	  'make test-load' 'the library with 100 000 locks' \
@@ -94,6 +101,11 @@ test: linux $(GOTESTSUM) ## Run the unit tests of every program, and the tests o
 test-unit: linux $(GOTESTSUM) ## Run the unit tests and the tests in virtual time
 	@hack/packages gcc:build-essential
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test unit
+
+.PHONY: test-race
+test-race: linux $(GOTESTSUM) ## Run the concurrent tests of `make test` with the race detector
+	@hack/packages redis-server:redis-server gcc:build-essential python3:python3
+	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test race
 
 .PHONY: gate
 gate: ## Run the checks that must pass before a change lands (as root; STEPS="lint test" selects)
@@ -156,15 +168,20 @@ test-image: $(GOTESTSUM) ## Test the program that writes the images
 .PHONY: sim
 sim: ## Simulate the lock, whole Pods and rollouts from fixed seeds, explore small systems, and break each rule on purpose
 	go test -count 1 -timeout 20m ./pkg/redlock -v \
-	  -run 'Test(Simulation|OtherWorlds|Exploration|SeedsReplay|FencingTokensGrowWhileCountersExpire|Mutants)' \
+	  -run 'Test(Simulation|OtherWorlds|AFreeLockGetsAHolder|Exploration|SeedsReplay|FencingTokensGrowWhileCountersExpire|Mutants)' \
 	  -args -sim.seeds=2000 -explore.size=1 -mutants
 	go test -count 1 -timeout 20m ./test/podsim -v -args -sim.seeds=500 -mutants
 	go test -count 1 -timeout 20m ./internal/controller/roles -args -seeds=200
 
 .PHONY: sim-long
 sim-long: ## Simulate the lock and whole Pods from new seeds for SIMFOR (1h); a failed seed prints how to replay it
-	go test -count 1 -timeout 0 ./pkg/redlock ./test/podsim -run '^Test(Simulation|Pods|Lead)$$' -v \
+	go test -count 1 -timeout 0 ./pkg/redlock ./test/podsim -run '^Test(Simulation|AFreeLockGetsAHolder|Pods|Lead)$$' -v \
 	  -args -sim.first=$(SIMFIRST) -sim.for=$(SIMFOR)
+
+.PHONY: test-repeat
+test-repeat: linux ## Repeat the packages of `make test` for REPEATMINUTES (60), and count the failures of each test
+	@hack/packages redis-server:redis-server python3:python3
+	hack/test repeat $(REPEATMINUTES)
 
 .PHONY: fuzz
 fuzz: ## Fuzz every fuzz test for FUZZFOR (1m); an input that fails stays in its testdata/fuzz

@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [fuzz, sim-long, vulncheck]
+        target: [fuzz, sim-long, test-repeat, vulncheck]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     permissions:
@@ -36,7 +36,12 @@ jobs:
         with:
           go-version: "1.26"
           check-latest: true
+      - if: matrix.target == 'test-repeat'
+        run: sudo hack/packages redis-server:redis-server
       - run: make ${{ matrix.target }} FUZZFOR=10m SIMFOR=2h
+      - name: Print the runs that failed
+        if: failure() && matrix.target == 'test-repeat'
+        run: find build/repeat -name '*.log' -exec tail --verbose --lines=2000 {} +
       - name: Print the inputs that failed
         if: failure()
         run: git add --all && git diff --cached
