@@ -96,6 +96,37 @@ whatever size a user has given the StatefulSet since. Arguments: (list . $quorum
 {{- end -}}
 {{- end -}}
 
+{{/*
+Stops an upgrade that closes the port of running sidecars, which keep their addresses for life. If the live
+Service has both ports, new sidecars use TLS, so only the plain port may close. The Service and the ACL Secret
+outlast an uninstall. Arguments: (list . $quorumName $quorum).
+*/}}
+{{- define "podlease.checkPorts" -}}
+{{- $root := index . 0 -}}
+{{- $name := index . 1 -}}
+{{- $q := index . 2 -}}
+{{- $open := list -}}
+{{- range lookup "v1" "Service" $root.Release.Namespace $q.redis | dig "spec" "ports" list -}}
+{{- $open = append $open (int .port) -}}
+{{- end -}}
+{{- $closesTLS := and (has 6380 $open) (not $q.deploy.tls.enabled) -}}
+{{- $closesOnlyPort := and (has 6379 $open) (not (has 6380 $open)) $q.deploy.tls.only -}}
+{{- if and (or $closesTLS $closesOnlyPort) (include "podlease.hasNamespaceUser" (list $root $q)) -}}
+{{- $keep := ternary "pass the values of the installation that has left these Redis Pods, because --reuse-values cannot find them" "keep your values with --reuse-values, or pass your file of values" $root.Release.IsInstall -}}
+{{- $change := ternary "off" "on" $closesTLS -}}
+{{- fail (printf "quorums.%s.deploy.tls: these values close port %d of %s, so the apps of all sidecars that use it would stop: %s; to turn TLS %s, follow %s/blob/main/docs/redis.md#turn-tls-%s" $name (ternary 6380 6379 $closesTLS) $q.redis $keep $change $root.Chart.Home $change) -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Not empty if sidecars may use a quorum. The controller writes a line to the ACL Secret for each namespace
+with sidecars (internal/controller/redisusers). Arguments: (list . $quorum).
+*/}}
+{{- define "podlease.hasNamespaceUser" -}}
+{{- $secret := lookup "v1" "Secret" (index . 0).Release.Namespace (index . 1).aclSecretName -}}
+{{- if dig "data" "users.acl" "" $secret | b64dec | regexMatch `(?m)^user ns\.` }}true{{ end -}}
+{{- end -}}
+
 {{/* Stops an upgrade that the API server would refuse halfway. Arguments: (list . $quorumName $quorum). */}}
 {{- define "podlease.checkPersistence" -}}
 {{- $q := index . 2 -}}

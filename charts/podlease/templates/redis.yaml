@@ -8,6 +8,7 @@
 {{- $port := ternary "redis-tls" "redis" $tls.only }}
 {{- $component := printf "redis-%s" $name }}
 {{- $selector := include "podlease.selector" (list $ $component) }}
+{{- include "podlease.checkPorts" (list $ $name $q) }}
 {{- include "podlease.checkName" (list $ $name $q) }}
 {{- include "podlease.checkReplicas" (list $ $name $q) }}
 {{- include "podlease.checkPersistence" (list $ $name $q) }}

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/testkit/controlplane"
+	"github.com/podlease/podlease/internal/testkit/markdown"
 	"github.com/podlease/podlease/internal/testkit/need"
 )
 
@@ -85,6 +86,22 @@ func kustomize(t *testing.T, dir string) []byte {
 		t.Fatal(err)
 	}
 	return out
+}
+
+// documented returns the code blocks of a language under a heading of a page. An empty heading means
+// the whole page.
+func documented(t *testing.T, page, heading, language string) (code []string) {
+	t.Helper()
+	text, err := os.ReadFile("../../../docs/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range markdown.Blocks(string(text)) {
+		if block.Language == language && (heading == "" || block.Heading == heading) {
+			code = append(code, block.Code)
+		}
+	}
+	return code
 }
 
 var separator = regexp.MustCompile(`(?m)^---\n`)

@@ -72,6 +72,7 @@ func runStories(t *testing.T, helm string) {
 		"an upgrade keeps the name and the volumes of running Redis Pods":          keepsStatefulSet,
 		"an upgrade cannot start a second set of Redis nodes":                      refusesRename,
 		"an upgrade changes a quorum by one node at most":                          refusesJump,
+		"an upgrade cannot close the port of running sidecars":                     refusesClosedPort,
 		"each replacement of the Redis Pods outlasts a DNS cache":                  outlastsDNSCache,
 		"a second installation is refused, even by a Helm that takes objects over": refusesSecondInstallation,
 		"a dependency passes kustomize without its hooks, and says so":             namesPostRenderStrategy,

@@ -1,0 +1,74 @@
+package chart_test
+
+import (
+	"os"
+	"os/exec"
+	"slices"
+
+	"github.com/podlease/podlease/internal/controller/redisusers"
+	"github.com/podlease/podlease/internal/testkit/release"
+
+	. "github.com/onsi/gomega"
+)
+
+const (
+	production = "--values=" + chart + "/values-production.yaml"
+	aclSecret  = "podlease-redis-default-acl"
+)
+
+func refusesClosedPort(i installation) {
+	const slip, bothPorts = "--set=replicaCount=3", "--set=quorums.default.deploy.tls.only=false"
+	refusal := func(steps string) OmegaMatcher {
+		return MatchError(And(ContainSubstring("--reuse-values"), ContainSubstring("docs/redis.md#"+steps)))
+	}
+	defer i.kubectl("delete", "secret", aclSecret, "--ignore-not-found")
+
+	i.installReleased(release.Last(), production)
+	i.writeUsers("shop")
+	i.Expect(i.tryInstall(chart, slip)).To(refusal("turn-tls-off"), "the file of values is forgotten")
+	i.install(chart, slip, "--reset-then-reuse-values") // as make install does
+	i.Expect(i.redisPorts()).To(ConsistOf("6380"))
+
+	i.helm("uninstall", "podlease")
+	i.Expect(i.tryInstall(chart, "--reuse-values")).To(refusal("turn-tls-off"), "the kept Pods run")
+	i.install(chart, production, bothPorts)
+	i.Expect(i.redisPorts()).To(ConsistOf("6379", "6380"))
+	i.Expect(i.tryInstall(chart, slip)).To(refusal("turn-tls-off"), "new sidecars use TLS")
+
+	i.follow("Turn TLS off")
+	i.Expect(i.redisPorts()).To(ConsistOf("6379"))
+	i.Expect(i.tryInstall(chart, production)).To(refusal("turn-tls-on"))
+	i.follow("Turn TLS on")
+	i.Expect(i.redisPorts()).To(ConsistOf("6380"))
+
+	i.writeUsers()
+	i.Expect(i.tryInstall(chart, slip)).To(Succeed(), "no namespace has sidecars")
+}
+
+// writeUsers writes the ACL Secret as the controller does.
+func (i installation) writeUsers(namespaces ...string) {
+	users := redisusers.Locks{Prefix: redisusers.DefaultPrefix}.Users(redisusers.Keys{Present: []byte("key")}, namespaces)
+	i.kubectl("delete", "secret", aclSecret, "--ignore-not-found")
+	i.kubectl("create", "secret", "generic", aclSecret, "--from-literal=users.acl="+string(users.File()))
+}
+
+func (i installation) redisPorts() []string {
+	return i.kubectl("get", "service", "podlease-redis-default", "--output=jsonpath={.spec.ports[*].port}")
+}
+
+// follow runs the commands of a section of docs/redis.md. No Pod runs here, so it omits the waits and
+// the commands for workloads.
+func (i installation) follow(heading string) {
+	const tools = `helm() { "$HELM" "${@/--wait/--disable-openapi-validation}"; }
+kubectl() { [[ $2 == shop || $3 == rollout ]] || "$KUBECTL" "$@"; }
+`
+	for _, commands := range documented(i.t, "redis.md", heading, "sh") {
+		cmd := exec.CommandContext(i.t.Context(), "bash", "-euc", tools+commands)
+		cmd.Dir = "../../.."
+		cmd.Env = slices.Concat(os.Environ(), []string{
+			"KUBECONFIG=" + i.kubeconfig, "HELM=" + program(i.t, i.helmTool), "KUBECTL=" + program(i.t, "kubectl"),
+		})
+		out, err := cmd.CombinedOutput()
+		i.Expect(err).NotTo(HaveOccurred(), "%s\n%s", commands, out)
+	}
+}
