@@ -20,6 +20,8 @@ const (
 	redisNodeDown           problem = "redis-node-down"
 	redisPodStranded        problem = "redis-pod-stranded"
 	redisPodsShareNode      problem = "redis-pods-share-node"
+	redisPodsShareZone      problem = "redis-pods-share-zone"
+	redisPortClosed         problem = "redis-port-closed"
 	redisQuorumLost         problem = "redis-quorum-lost"
 	rightsMissing           problem = "rights-missing"
 	rolloutHangs            problem = "rollout-hangs"

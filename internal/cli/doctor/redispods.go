@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/nodelist"
@@ -49,6 +50,35 @@ func (e *examination) placement(context.Context) (success string, err error) {
 	return fmt.Sprintf("%d Redis Pods, each on a Kubernetes node of its own", len(placed)), nil
 }
 
+// zones notes each zone that a quorum cannot lose. That is no warning, because a cluster with two
+// zones cannot avoid it.
+func (e *examination) zones(ctx context.Context) (success string, err error) {
+	var pods []placement.Pod
+	for _, p := range e.components {
+		if r, isRedis := placement.RedisPod(p.Namespace, p.Name, p.Spec.NodeName, p.Labels); isRedis {
+			pods = append(pods, r)
+		}
+	}
+	if len(pods) == 0 {
+		return "", nil
+	}
+
+	inZones := metav1.ListOptions{LabelSelector: corev1.LabelTopologyZone}
+	machines, err := e.ListMetadata(ctx, corev1.SchemeGroupVersion.WithResource("nodes"), "", inZones)
+	if err != nil {
+		return "", err
+	}
+	zoneOf := map[string]string{}
+	for _, m := range machines {
+		zoneOf[m.Name] = m.Labels[corev1.LabelTopologyZone]
+	}
+
+	for _, z := range placement.FindSharedZones(pods, zoneOf) {
+		e.report(redisPodsShareZone, redischeck.Fit, z.Advice(), "%s", z.Found())
+	}
+	return "", nil
+}
+
 // connections compares the sidecars that use the chart's Redis Pods with what these allow. It counts
 // Pods, because doctor has no credentials for the nodes, and a full node would refuse it.
 func (e *examination) connections(context.Context) (success string, err error) {
@@ -59,7 +89,7 @@ func (e *examination) connections(context.Context) (success string, err error) {
 		if !isRedis || most == 0 || reported[quorum] {
 			continue
 		}
-		if sidecars := e.sidecarsOf(p); 100*sidecars >= nearlyFullPercent*most {
+		if sidecars := len(e.sidecarsOf(hostOf(p))); 100*sidecars >= nearlyFullPercent*most {
 			reported[quorum] = true
 			e.report(redisNearlyFull, redischeck.Warning,
 				fmt.Sprintf("raise quorums.%s.deploy.resources.limits.memory in the chart", quorum),
@@ -81,13 +111,18 @@ func maxClientsOf(redis *corev1.Pod) int {
 	return 0
 }
 
-// sidecarsOf counts the sidecars that have the address of a Redis Pod, and have not finished.
-func (e *examination) sidecarsOf(redis *corev1.Pod) (count int) {
-	host := fmt.Sprintf("%s.%s.%s.svc", redis.Name, redis.Spec.Subdomain, redis.Namespace)
+// sidecarsOf returns the unfinished Pods whose sidecars use a Redis Pod's address, given as host or
+// as host:port.
+func (e *examination) sidecarsOf(address string) (pods []string) {
 	for _, c := range e.candidates {
-		if strings.Contains(nodelist.Of(c.Pod).Nodes, host) && !podview.Finished(c.Pod) {
-			count++
+		if strings.Contains(nodelist.Of(c.Pod).Nodes, address) && !podview.Finished(c.Pod) {
+			pods = append(pods, c.ID())
 		}
 	}
-	return count
+	return pods
+}
+
+// hostOf returns the name by which sidecars reach a Redis Pod.
+func hostOf(redis *corev1.Pod) string {
+	return fmt.Sprintf("%s.%s.%s.svc", redis.Name, redis.Spec.Subdomain, redis.Namespace)
 }

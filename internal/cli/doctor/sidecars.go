@@ -109,9 +109,11 @@ func (e *examination) secrets(ctx context.Context) (success string, err error) {
 }
 
 func (e *examination) redisNodes(ctx context.Context) (success string, err error) {
+	closed := e.reportClosedPorts()
+
 	nodes := cluster.NodesOf(e.answers)
 	for _, n := range nodes {
-		if n.Reached == n.Asked {
+		if n.Reached == n.Asked || closed.Has(n.Node) { // a start of the server would not open the port
 			continue
 		}
 		problem := n.Problem
@@ -124,6 +126,7 @@ func (e *examination) redisNodes(ctx context.Context) (success string, err error
 		e.report(redisNodeDown, redischeck.Warning, advice, "the Redis node %s does not answer %d of %d sidecars: %s",
 			n.Node, n.Asked-n.Reached, n.Asked, problem)
 	}
+
 	var lost []string
 	for i, a := range e.answers {
 		if a.LacksQuorum() {
@@ -131,9 +134,10 @@ func (e *examination) redisNodes(ctx context.Context) (success string, err error
 		}
 	}
 	if len(lost) > 0 {
-		e.report(redisQuorumLost, redischeck.Unfit, "start enough of the Redis nodes above",
+		e.report(redisQuorumLost, redischeck.Unfit, "repair enough of the Redis nodes above",
 			"too few Redis nodes answer %s, so none of these Pods can be active", some(lost))
 	}
+
 	if len(nodes) == 0 {
 		return "", nil
 	}

@@ -1,5 +1,5 @@
-// Package placement finds Redis nodes that the chart deploys and that share a machine: when
-// it fails, more than one vote is lost.
+// Package placement finds Redis nodes that the chart deploys and that share a machine or a zone:
+// when it fails, more than one vote is lost.
 package placement
 
 import (

@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/pod/placement"
+)
+
+// The ports that the chart can give its Redis Pods.
+const plainPort, tlsPort int32 = 6379, 6380
+
+// reportClosedPorts reports the sidecars that use a port which their Redis Pods lack, and returns
+// these addresses. The chart refuses such values, but it cannot check a rollback or a sync of Argo CD.
+func (e *examination) reportClosedPorts() (addresses sets.Set[string]) {
+	byQuorum := map[string][]*corev1.Pod{}
+	for _, p := range e.components {
+		if quorum, isRedis := placement.QuorumOf(p.Labels); isRedis {
+			byQuorum[quorum] = append(byQuorum[quorum], p)
+		}
+	}
+
+	addresses = sets.New[string]()
+	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
+		addresses.Insert(e.reportClosedPort(quorum, byQuorum[quorum], plainPort, "without TLS")...)
+		addresses.Insert(e.reportClosedPort(quorum, byQuorum[quorum], tlsPort, "with TLS")...)
+	}
+	return addresses
+}
+
+// reportClosedPort is reportClosedPorts for one port of one quorum.
+func (e *examination) reportClosedPort(quorum string, pods []*corev1.Pod, port int32, how string) (addresses []string) {
+	var lacking []string
+	cutOff := sets.New[string]()
+	for _, p := range pods {
+		if declaresPort(p, port) {
+			continue
+		}
+		address := fmt.Sprintf("%s:%d", hostOf(p), port)
+		if users := e.sidecarsOf(address); len(users) > 0 {
+			addresses = append(addresses, address)
+			lacking = append(lacking, p.Name)
+			cutOff.Insert(users...)
+		}
+	}
+
+	if len(lacking) > 0 {
+		advice := fmt.Sprintf("open both ports: upgrade podlease's chart with --reuse-values "+
+			"--set quorums.%s.deploy.tls.enabled=true,quorums.%[1]s.deploy.tls.only=false", quorum)
+		e.report(redisPortClosed, redischeck.Warning, advice,
+			"the sidecars of %s use port %d (%s), which these Redis Pods lack: %s",
+			some(sets.List(cutOff)), port, how, strings.Join(lacking, ", "))
+	}
+	return addresses
+}
+
+func declaresPort(pod *corev1.Pod, port int32) bool {
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == port })
+	})
+}
