@@ -108,7 +108,7 @@ spec:
         runbook_url: {{ $runbook }}#no-active-pod
     # One alert for each Pod: with one for each lock, the starts of a CronJob's Pods could add up to 5 minutes.
     - alert: PodleaseSidecarsSilent
-      expr: max by (lock_hash, namespace, pod) (up{lock_hash!=""}) == 0 unless on (lock_hash) up == 1
+      expr: max by (lock_hash, namespace, pod) (up{lock_hash!=""}) == 0 unless on (lock_hash) up{lock_hash!=""} == 1
       for: 5m
       labels: {{ $critical }}
       annotations:
