@@ -40,6 +40,13 @@ spec:
         labelSelector:
           matchLabels:
             app: redis
+      # The constraint above has replaced the scheduler's own preference for different zones.
+      - topologyKey: topology.kubernetes.io/zone
+        maxSkew: 1
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels:
+            app: redis
       securityContext:
         runAsNonRoot: true
         runAsUser: 999

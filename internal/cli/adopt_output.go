@@ -88,8 +88,8 @@ func writeSteps(w io.Writer, title string, steps []adopt.Step) error {
 	return nil
 }
 
-// writeValues prints each value in one line, except the annotations. As a YAML block, a spread
-// constraint alone would need nine lines.
+// writeValues prints each value in one line, except the annotations. As a YAML block, an
+// anti-affinity alone would need eleven lines.
 func writeValues(w io.Writer, indent string, values adopt.Tree) error {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if key == adopt.AnnotationsValue {

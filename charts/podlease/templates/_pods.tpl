@@ -84,3 +84,23 @@ With --reuse-values, the values of an earlier release have no priorityClass.
 {{- $enabled := dig "enabled" true ((index . 0).Values.priorityClass | default dict) -}}
 {{ index . 1 | default (ternary "podlease" "" $enabled) }}
 {{- end -}}
+
+{{/*
+The user's affinity for the controller, with a preference for different machines unless the user spreads the
+Pods. A spread constraint for machines would replace the scheduler's default, which also spreads over zones.
+*/}}
+{{- define "podlease.controllerAffinity" -}}
+{{- $affinity := deepCopy (.Values.affinity | default dict) -}}
+{{- $spreadByUser := or (kindIs "map" $affinity.podAntiAffinity) .Values.topologySpreadConstraints -}}
+{{- if not $spreadByUser -}}
+{{- $selector := dict "matchLabels" (include "podlease.controllerSelector" . | fromYaml) -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector -}}
+{{- /* Kubernetes 1.30 drops this field, so Argo CD would always find a difference. */ -}}
+{{- if semverCompare ">= 1.31.0-0" .Capabilities.KubeVersion.Version -}}
+{{- $_ := set $term "matchLabelKeys" (list "pod-template-hash") -}}
+{{- end -}}
+{{- $preferred := list (dict "weight" 100 "podAffinityTerm" $term) -}}
+{{- $_ := set $affinity "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" $preferred) -}}
+{{- end -}}
+{{ toYaml $affinity }}
+{{- end -}}

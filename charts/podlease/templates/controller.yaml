@@ -125,24 +125,16 @@ spec:
       tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.affinity }}
+      {{- with include "podlease.controllerAffinity" . | fromYaml }}
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with include "podlease.priorityClassName" (list . .Values.priorityClassName) }}
       priorityClassName: {{ . }}
       {{- end }}
-      topologySpreadConstraints:
       {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
         {{- toYaml . | nindent 6 }}
-      {{- else }}
-      - topologyKey: kubernetes.io/hostname
-        maxSkew: 1
-        whenUnsatisfiable: ScheduleAnyway
-        labelSelector:
-          matchLabels:
-            {{- include "podlease.controllerSelector" . | nindent 12 }}
-        matchLabelKeys: [pod-template-hash]
       {{- end }}
 ---
 apiVersion: v1

@@ -33,6 +33,27 @@ tests:
   - equal: {path: spec.template.spec.priorityClassName, value: system-cluster-critical}
   - equal: {path: spec.template.metadata.labels.team, value: a}
   - equal: {path: spec.template.metadata.annotations.note, value: b}
+- it: adds its anti-affinity to your affinity, and leaves the zones to the scheduler
+  documentSelector: {path: kind, value: Deployment}
+  set: {affinity: {nodeAffinity: {a: b}}}
+  asserts:
+  - notExists: {path: spec.template.spec.topologySpreadConstraints}
+  - equal: {path: spec.template.spec.affinity.nodeAffinity, value: {a: b}}
+  - isSubset:
+      path: spec.template.spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].podAffinityTerm
+      content: {topologyKey: kubernetes.io/hostname, matchLabelKeys: [pod-template-hash]}
+- it: keeps your anti-affinity, even an empty one
+  documentSelector: {path: kind, value: Deployment}
+  set: {affinity: {podAntiAffinity: {}}}
+  asserts:
+  - equal: {path: spec.template.spec.affinity, value: {podAntiAffinity: {}}}
+- it: omits the field that Kubernetes 1.30 drops
+  documentSelector: {path: kind, value: Deployment}
+  capabilities: {majorVersion: 1, minorVersion: 30}
+  asserts:
+  - exists: {path: spec.template.spec.affinity.podAntiAffinity}
+  - notExists:
+      path: spec.template.spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].podAffinityTerm.matchLabelKeys
 - it: has no PodDisruptionBudget that would block drains
   set: {replicaCount: 1}
   asserts:

@@ -76,3 +76,8 @@ tests:
   documentSelector: {path: kind, value: Service}
   asserts:
   - lengthEqual: {path: spec.ports, count: 2}
+- it: lets the pause process reap the orphans of the probe with TLS
+  set: {quorums.default.deploy.tls: {enabled: true, only: true}}
+  documentSelector: {path: kind, value: StatefulSet}
+  asserts:
+  - equal: {path: spec.template.spec.shareProcessNamespace, value: true}

@@ -30,7 +30,7 @@ func (p *planner) placement() (spec Tree, text string) {
 	case p.addsAffinity:
 		return p.affinity(), " The Pod affinity keeps all Pods on the machine that has the volume."
 	case p.lacksSpread():
-		return p.spread(), " The spread constraint puts a standby on another machine if it can."
+		return p.antiAffinity(), " The anti-affinity puts a standby on another machine if it can."
 	}
 	return nil, ""
 }
@@ -60,17 +60,8 @@ func (p *planner) lacksSpread() bool {
 	return !placedByUser && !tiedByVolume
 }
 
-// spread returns a spread constraint that leaves no Pod Pending.
-func (p *planner) spread() Tree {
-	added := corev1.TopologySpreadConstraint{
-		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
-		LabelSelector: p.today.Selector, MatchLabelKeys: p.revisionKeys(),
-	}
-	return Tree{"topologySpreadConstraints": append(slices.Clone(p.today.Pod.Spec.TopologySpreadConstraints), added)}
-}
-
-// antiAffinity is spread for a chart. Most charts have a value affinity, and few have one for a
-// spread constraint.
+// antiAffinity returns a preference for different machines, which leaves no Pod Pending. A spread
+// constraint would replace the scheduler's default, which also spreads the Pods over zones.
 func (p *planner) antiAffinity() Tree {
 	term := corev1.PodAffinityTerm{
 		TopologyKey: corev1.LabelHostname, LabelSelector: p.today.Selector, MatchLabelKeys: p.revisionKeys(),

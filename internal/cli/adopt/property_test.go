@@ -226,13 +226,14 @@ func TestNoReplicaBesideAnUnknownPartAndNoStandbyThatClientsReachInVain(t *testi
 		}
 		cluster.follow(t, plan.Steps, func(now state) {
 			added := now.replicas > first.replicas
+			affinity := now.Template.Spec.Affinity
 			switch {
 			case len(risks) > 0 && (added || first.recreate && !now.recreate):
 				fail("a second Pod can start beside %v", risks)
-			case added && once && now.Template.Spec.Affinity == nil:
+			case added && once && (affinity == nil || affinity.PodAffinity == nil):
 				fail("a standby may be on another machine than its volume")
-			case added && once == (len(now.Template.Spec.TopologySpreadConstraints) > 0):
-				fail("want a spread constraint unless the Pods must share a machine")
+			case added && once == (affinity != nil && affinity.PodAntiAffinity != nil):
+				fail("want an anti-affinity unless the Pods must share a machine")
 			case added && now.inVain() != "":
 				fail("%s reaches the new standby", now.inVain())
 			}

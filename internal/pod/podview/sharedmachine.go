@@ -60,6 +60,6 @@ func (s SharedMachine) Found() string {
 
 // Advice says what to do.
 func (s SharedMachine) Advice() string {
-	return fmt.Sprintf("unless a volume ties the Pods to it, give them a spread constraint, and when another machine "+
+	return fmt.Sprintf("unless a volume ties the Pods to it, give them an anti-affinity, and when another machine "+
 		"can take Pods, run kubectl delete pod --namespace %s %s", s.Standby.Namespace, s.Standby.Name)
 }

@@ -53,7 +53,7 @@ func Need(tb testing.TB) {
 	need.Program(tb, "setpriv", "util-linux")
 }
 
-// Tool returns the path of kubectl, helm or helm4: beside the API server, or in $PATH. It skips the
+// Tool returns the path of a program such as kubectl: beside the API server, or in $PATH. It skips the
 // test if there is none.
 func Tool(tb testing.TB, name string) string {
 	tb.Helper()

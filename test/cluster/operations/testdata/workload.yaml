@@ -10,9 +10,9 @@
           tolerations: [
             {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 45},
             {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 45}],
-          topologySpreadConstraints: [{
-            maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway,
-            labelSelector: {matchLabels: {app: {{ .Name }}}}, matchLabelKeys: [pod-template-hash]}],
+          affinity: {podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {
+            topologyKey: kubernetes.io/hostname,
+            labelSelector: {matchLabels: {app: {{ .Name }}}}, matchLabelKeys: [pod-template-hash]}}]}},
           volumes: [{name: journal, hostPath: {path: {{ .Journal }}}}],
           {{- with .Incident }}
           terminationGracePeriodSeconds: {{ .Grace.Seconds }},
