@@ -52,9 +52,9 @@ resources:
 nodeSelector: {}
 # -- Tolerations of the controller's Pods and of the test Pod.
 tolerations: []
-# -- Affinity of the controller's Pods.
+# -- Affinity of the controller's Pods. The chart adds a preference for different Kubernetes nodes, unless you set `podAntiAffinity` or `topologySpreadConstraints`.
 affinity: {}
-# -- Default: spread the controller's Pods over Kubernetes nodes if possible.
+# -- Spread constraints of the controller's Pods. They replace the chart's anti-affinity, and the scheduler's preference for different zones.
 topologySpreadConstraints: []
 # -- PriorityClass of the controller's Pods. Empty: see `priorityClass.enabled`.
 priorityClassName: ""
@@ -164,7 +164,7 @@ quorumDefaults:
     # -- Number of Redis nodes. Change it by one at a time: 3 → 4 → 5. Before the next step, restart all workloads and wait one TTL.
     replicas: 3
     image:
-      # -- Image with redis-server and redis-cli 7.0 or later.
+      # -- Image with redis-server and redis-cli 7.0 or later. With `tls.only`, the liveness probe also needs `sh` and `timeout`.
       repository: docker.io/library/redis
       # -- Tag of the image.
       tag: "8.8"
@@ -186,7 +186,7 @@ quorumDefaults:
       size: 1Gi
       # -- Empty: the cluster's default.
       storageClassName: ""
-    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. The chart uses at least 4 s more than the quarantine. A deleted Pod keeps serving for what this time lacks to the quarantine plus 39 s, in which sidecars find a new Pod despite a DNS cache of 30 s.
+    # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. The chart uses at least 4 s more than the quarantine. Behind a DNS cache of 30 s, sidecars count a new Pod only after the quarantine plus 39 s. If this value is lower, each deleted Pod keeps serving for the difference.
     minReadySeconds: 45
     # -- Place the Redis Pods of a quorum on different Kubernetes nodes: `soft` (if possible) or `hard` (always).
     antiAffinity: soft
@@ -251,7 +251,7 @@ webhook:
   failurePolicy: Fail
   # -- How long the API server waits for a reply.
   timeoutSeconds: 5
-  # -- Port of the webhook in the controller's Pods. Private GKE clusters can reach port 10250 without an extra firewall rule.
+  # -- Port of the webhook in the controller's Pods. Private GKE clusters can reach port 10250 without an extra firewall rule. The tool also needs the API server to reach port 8484 of injected Pods.
   port: 9443
   # -- Add the sidecar only to Pods in these namespaces. Elsewhere, all replicas of an annotated workload work at once, so label a namespace before you annotate its workloads.
   namespaceSelector: {}
@@ -277,7 +277,7 @@ metrics:
     interval: 30s
     # -- Labels by which your Prometheus selects the ServiceMonitor.
     labels: {}
-    # -- Relabelings of the controller's targets.
+    # -- Relabelings of the controller's targets. Do not set the label `node`: it names a Redis node.
     relabelings: []
     # -- Relabelings of the controller's samples.
     metricRelabelings: []
@@ -288,7 +288,7 @@ metrics:
     interval: 30s
     # -- Labels by which your Prometheus selects the PodMonitor.
     labels: {}
-    # -- Relabelings of the sidecars' targets, after the chart's own.
+    # -- Relabelings of the sidecars' targets, after the chart's own. Do not set the label `node`: it names a Redis node, and the alerts need it.
     relabelings: []
     # -- Relabelings of the sidecars' samples, after the chart's own.
     metricRelabelings: []
