@@ -79,13 +79,18 @@ type withoutLogs struct{ *testing.T }
 
 func (withoutLogs) Failed() bool { return false }
 
-// asSidecar starts real sidecars with the default times.
-func asSidecar(t *testing.T, tree release.Tree, q *quorum) startFunc {
-	program := buildSidecar(t, tree)
-	args := []string{
+// sidecarFlags has the default times, and what a sidecar needs to log in.
+func (q *quorum) sidecarFlags(password string) []string {
+	return []string{
 		"--ttl=" + timing.DefaultTTL.String(), "--quarantine=" + timing.DefaultQuarantine.String(),
-		"--tls-ca-file=" + q.ca.File, "--username=" + user, "--password-file=" + sidecartest.File(t, password),
+		"--tls-ca-file=" + q.ca.File, "--username=" + user, "--password-file=" + sidecartest.File(q.t, password),
 	}
+}
+
+// asSidecar starts real sidecars.
+func asSidecar(t *testing.T, tree release.Tree, q *quorum, password string) startFunc {
+	program := build(t, tree, "podlease-sidecar")
+	args := q.sidecarFlags(password)
 	return func(lock, identity string) candidate {
 		options := sidecartest.Options{Name: identity, Lock: lock, Redis: q.urls(), Args: args}
 		sidecar := program.Start(withoutLogs{t}, options)

@@ -3,7 +3,9 @@
 package fleet_test
 
 import (
+	"cmp"
 	"flag"
+	"fmt"
 	"path/filepath"
 	"testing"
 	"time"
@@ -13,14 +15,14 @@ import (
 )
 
 var (
-	enabled     = flag.Bool("fleet", false, "run the benchmark")
-	releaseName = flag.String("release", "", "use the sidecar and the chart of this release")
-	inProcess   = flag.Int("candidates", 2500, "number of candidates in TestProduction")
-	cpuOverride = flag.Int64("millicores", 0, "CPU of each server, in place of that of the test")
+	enabled      = flag.Bool("fleet", false, "run the benchmark")
+	releaseName  = flag.String("release", "", "use the sidecar and the chart of this release")
+	inProcess    = flag.Int("candidates", 2500, "number of candidates in TestProduction")
+	sizeOverride = flag.Int("sidecars", 0, "number of sidecars, in place of that of the test")
+	cpuOverride  = flag.Int64("millicores", 0, "CPU of each server, in place of that of the test")
 )
 
 const (
-	sidecars    = 200
 	recoveryAim = time.Minute
 	// aftermath is how long a disturbance can still end a term: two default TTLs.
 	aftermath = 20 * time.Second
@@ -28,10 +30,12 @@ const (
 
 var tlsOnly = []string{"--set=quorumDefaults.deploy.tls.enabled=true,quorumDefaults.deploy.tls.only=true"}
 
+func sidecars(usual int) int { return cmp.Or(*sizeOverride, usual) }
+
 func TestStalls(t *testing.T) {
 	tree := source(t)
 	q := startQuorum(t, tree, tlsOnly)
-	f := startFleet(t, q, sidecars, asSidecar(t, tree, q))
+	f := startFleet(t, q, sidecars(200), asSidecar(t, tree, q, password))
 	q.limitCPU(50)
 	t.Run("3 s cost no term", f.shortStall)
 	t.Run("12 s end within a minute", f.longStall)
@@ -40,9 +44,31 @@ func TestStalls(t *testing.T) {
 func TestRollingRestart(t *testing.T) {
 	tree := source(t)
 	q := startQuorum(t, tree, tlsOnly)
-	f := startFleet(t, q, sidecars, asSidecar(t, tree, q))
+	f := startFleet(t, q, sidecars(200), asSidecar(t, tree, q, password))
 	q.limitCPU(250)
 	f.rollingRestart(t)
+}
+
+// TestWrongPassword checks that a misconfigured namespace does not stop its neighbours.
+func TestWrongPassword(t *testing.T) {
+	tree := source(t)
+	q := startQuorum(t, tree, tlsOnly)
+	startRefused := asSidecar(t, tree, q, "wrong")
+	f := startFleet(t, q, sidecars(100), asSidecar(t, tree, q, password))
+	q.limitCPU(50)
+	defer q.measure(t)()
+
+	first := f.terms()
+	for i := range sidecars(100) {
+		startRefused(fmt.Sprintf("refused/app-%d", i/2), fmt.Sprintf("refused-%d", i))
+	}
+	time.Sleep(30 * time.Second)
+	settled := f.terms()
+	t.Logf("in the first 30 s, %d of %d terms lost; %d locks have no holder now",
+		lostTerms(first, settled), len(first), lostTerms(settled, settled))
+
+	time.Sleep(2 * aftermath)
+	f.expectTerms(t, settled)
 }
 
 func TestProduction(t *testing.T) {
@@ -66,9 +92,12 @@ func (f *fleet) rollingRestart(t *testing.T) {
 	f.expectSameTerms(t, f.quorum.restartInTurn)
 }
 
-// longStall outlasts all leases and all connections. The fleet has recovered when the terms begin that
-// then last: a holder that loses its lease again at once is of no use.
-func (f *fleet) longStall(t *testing.T) {
+func (f *fleet) longStall(t *testing.T) { f.recoverFromStall(t) }
+
+// recoverFromStall returns how long the fleet needs after a stall that outlasts all leases and all
+// connections. The fleet has recovered when the terms begin that then last: a holder that loses its
+// lease again at once is of no use.
+func (f *fleet) recoverFromStall(t *testing.T) time.Duration {
 	defer f.quorum.measure(t)()
 	f.quorum.stall(12 * time.Second)
 	thawed := time.Now()
@@ -86,6 +115,7 @@ func (f *fleet) longStall(t *testing.T) {
 		time.Sleep(time.Second)
 	}
 	t.Logf("each of %d locks has a lasting holder after %.0f s", len(terms), lastChange.Sub(thawed).Seconds())
+	return lastChange.Sub(thawed)
 }
 
 func (f *fleet) expectSameTerms(t *testing.T, disturb func()) {
@@ -93,6 +123,10 @@ func (f *fleet) expectSameTerms(t *testing.T, disturb func()) {
 	defer f.quorum.measure(t)()
 	disturb()
 	time.Sleep(aftermath)
+	f.expectTerms(t, before)
+}
+
+func (f *fleet) expectTerms(t *testing.T, before []string) {
 	lost := lostTerms(before, f.terms())
 	t.Logf("%d of %d terms lost", lost, len(before))
 	if lost > 0 {
@@ -126,9 +160,9 @@ func source(t *testing.T) release.Tree {
 	return tree
 }
 
-func buildSidecar(t *testing.T, tree release.Tree) sidecartest.Program {
-	program := filepath.Join(t.TempDir(), "podlease-sidecar")
-	_, err := tree.Run(t.Context(), "go", "build", "-buildvcs=false", "-o", program, "./cmd/podlease-sidecar")
+func build(t *testing.T, tree release.Tree, name string) sidecartest.Program {
+	program := filepath.Join(t.TempDir(), name)
+	_, err := tree.Run(t.Context(), "go", "build", "-buildvcs=false", "-o", program, "./cmd/"+name)
 	check(t, err)
 	return sidecartest.Program(program)
 }

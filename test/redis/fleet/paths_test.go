@@ -27,7 +27,7 @@ type path struct {
 
 // TestPaths has the faults in which only a new connection helps, so patience must cost nothing.
 func TestPaths(t *testing.T) {
-	program := buildSidecar(t, source(t))
+	program := build(t, source(t), "podlease-sidecar")
 	faults := []struct {
 		name       string
 		keepsTerms bool
