@@ -218,6 +218,7 @@ integration-long: ## Run a hundred rounds and check how fast hand-overs are (10 
 	@hack/packages redis-server:redis-server
 	PODLEASE_LONG=1 go test -count 1 -timeout 60m -v ./test/redis/sidecar \
 	  -ginkgo.focus "Three candidates|Exclusion|A lease" -ginkgo.no-color
+	PODLEASE_LONG=1 go test -count 1 -v ./test/redis/forward -ginkgo.focus "A client of a paused Pod" -ginkgo.no-color
 
 .PHONY: e2e
 e2e: image sample-image ## Run the short end-to-end tests on a new three-node cluster, or on that of $KUBECONFIG
@@ -239,6 +240,7 @@ side-by-side: ## Run apps with and without podlease, and compare them (ROWS=REGE
 .PHONY: operations
 operations: ## Test workloads under drains, preemption, partitions and stopped kubelets, on a new cluster
 	hack/operations stories
+	hack/operations zones
 
 .PHONY: operations-long
 operations-long: ## The same with random operations from new seeds, for OPERATIONSFOR (1h)
@@ -329,7 +331,7 @@ fail-over: image ## Measure fail-over and lost terms at four TTLs on a new clust
 	hack/fail-over
 
 .PHONY: fleet
-fleet: ## Measure stalls and restarts of Redis under many sidecars with TLS, 15 minutes (as root; FLEETFLAGS="-run Stalls")
+fleet: ## Measure stalls and restarts of Redis under many sidecars with TLS, 20 minutes (as root; FLEETFLAGS="-run Stalls")
 	@hack/packages redis-server:redis-server
 	@test/cluster/cluster build helm
 	PATH=$$(test/cluster/cluster bin):$$PATH go test -count 1 -timeout 1h -v ./test/redis/fleet -fleet $(FLEETFLAGS)
