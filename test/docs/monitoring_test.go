@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"strings"
@@ -28,16 +29,20 @@ func TestThePageOnMonitoringHasEachAlertOfTheChart(t *testing.T) {
 	}
 }
 
-func TestThePageOnMonitoringHasEachPanelOfTheDashboard(t *testing.T) {
-	page := read(t, root+"/docs/monitoring.md")
-	panels := regexp.MustCompile(`(?m)^ {6}"title": "(.*)"`).
-		FindAllStringSubmatch(read(t, root+"/charts/podlease/dashboard.json"), -1)
-	if len(panels) < 5 {
-		t.Fatalf("found %d panels, want at least 5", len(panels))
+// The manual does not list the panels.
+func TestEachPanelOfTheDashboardDescribesItself(t *testing.T) {
+	var dashboard struct {
+		Panels []struct{ Title, Description string }
 	}
-	for _, panel := range panels {
-		if !strings.Contains(page, "\n| "+panel[1]+" | ") {
-			t.Errorf("docs/monitoring.md has no row for the panel %q", panel[1])
+	if err := json.Unmarshal([]byte(read(t, root+"/charts/podlease/dashboard.json")), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	if len(dashboard.Panels) < 5 {
+		t.Fatalf("found %d panels, want at least 5", len(dashboard.Panels))
+	}
+	for _, panel := range dashboard.Panels {
+		if panel.Description == "" {
+			t.Errorf("the panel %q has no description", panel.Title)
 		}
 	}
 }
