@@ -30,7 +30,7 @@ const (
 
 var machines = []string{"node1", "node2", "node3"}
 
-// cluster is the cluster of test/cluster/cluster, with the chart's defaults.
+// cluster is the cluster of test/cluster/cluster, with podlease.
 type cluster struct {
 	api        kubernetes.Interface
 	chart, tag string
@@ -63,10 +63,15 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-func openCluster(t *testing.T) *cluster {
+func skipWithoutCluster(t *testing.T) {
 	if os.Getenv("PODLEASE_OPERATIONS") == "" {
 		t.Skip("needs a cluster: run it with hack/operations")
 	}
+}
+
+// openCluster installs the chart. Without flags for Helm, it has its defaults.
+func openCluster(t *testing.T, helmFlags ...string) *cluster {
+	skipWithoutCluster(t)
 	g, ctx := NewWithT(t), t.Context()
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	g.Expect(err).NotTo(HaveOccurred())
@@ -81,12 +86,12 @@ func openCluster(t *testing.T) *cluster {
 	c.tool = filepath.Join(t.TempDir(), "podlease")
 	g.Expect(tree.Run(ctx, "go", "build", "-buildvcs=false", "-o", c.tool, "./cmd/podlease")).Error().NotTo(HaveOccurred())
 	if !*reuse {
-		c.install(t, tree)
+		c.install(t, tree, helmFlags)
 	}
 	return c
 }
 
-func (c *cluster) install(t *testing.T, tree release.Tree) {
+func (c *cluster) install(t *testing.T, tree release.Tree, helmFlags []string) {
 	g, ctx, root := NewWithT(t), t.Context(), t.TempDir()
 	archives, err := tree.Images(ctx, c.tag)
 	g.Expect(err).NotTo(HaveOccurred())
@@ -111,9 +116,9 @@ func (c *cluster) install(t *testing.T, tree release.Tree) {
 	for _, step := range steps {
 		g.Expect(testcluster.Run(ctx, "", step[0], step[1:]...)).Error().NotTo(HaveOccurred())
 	}
-	g.Expect(c.upgrade(ctx, "--install", "--create-namespace", "--wait", "--timeout=7m", "--set-string",
-		testcluster.ImageTags(c.tag)+",quorumDefaults.deploy.image.tag=7-alpine",
-	)).To(Succeed())
+	flags := []string{"--install", "--create-namespace", "--wait", "--timeout=7m", "--set-string",
+		testcluster.ImageTags(c.tag) + ",quorumDefaults.deploy.image.tag=7-alpine"}
+	g.Expect(c.upgrade(ctx, append(flags, helmFlags...)...)).To(Succeed())
 }
 
 // upgrade runs helm upgrade, which always replaces the controller's Pods.

@@ -8,6 +8,8 @@ import (
 // workload is a Deployment, or CronJobs with one lock. testdata/workload.yaml is its manifest.
 type workload struct {
 	Name, Command string
+	// Recipe is a heading of docs/recipes.md. If it is set, the manifest comes from there instead.
+	Recipe string
 	// Annotations is empty for the control, which runs without podlease.
 	Annotations string
 	// Selector is that of its Service. It is empty for a workload without one.
@@ -58,7 +60,7 @@ var (
 		traits: traits{StopSeconds: 15}}
 )
 
-func (w workload) singleton() bool { return w.Annotations != "" }
+func (w workload) singleton() bool { return w.Annotations != "" || w.Recipe != "" }
 
 // CronJobs returns their names.
 func (w workload) CronJobs() []string {
@@ -73,6 +75,9 @@ func (w workload) CronJobs() []string {
 
 func (w workload) manifest(namespace, journal string) (string, error) {
 	w.Journal, w.Annotations = journal, strings.ReplaceAll(w.Annotations, "NAMESPACE", namespace)
+	if w.Recipe != "" {
+		return w.manifestOfRecipe()
+	}
 	t, err := template.ParseFiles("testdata/workload.yaml")
 	if err != nil {
 		return "", err
