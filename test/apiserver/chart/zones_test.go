@@ -86,25 +86,27 @@ func spreadsRedis(i installation) {
 	}
 }
 
-// The old Pods stay for their grace period, so the scheduler sees them throughout the rollout.
+// Without matchLabelKeys, the old holder would push both new Pods to the emptier machine. So this
+// story fails on Kubernetes 1.30, which drops that field.
 func spreadsInRollout(i installation) {
+	deletedLast := fmt.Sprintf(`{"metadata":{"annotations":{%q:"1"}}}`, corev1.PodDeletionCost)
 	for _, recipe := range []string{"A queue consumer", "A readiness-gated singleton"} {
-		for _, zoneOfHolder := range []string{"a", "b"} {
-			w := workloadsIn(i.t, documented(i.t, "recipes.md", recipe, "yaml")...)[0]
-			w.Spec.MinReadySeconds = 0
-			p := i.newPool(map[string][]int{"a": {30}, "b": {60}})
-			p.deploy(w)
-			for _, pod := range p.settle(2) {
-				if p.zoneOf[pod.Spec.NodeName] == zoneOfHolder { // podlease lets a rollout delete the holder last
-					cost := fmt.Sprintf(`{"metadata":{"annotations":{%q:"1"}}}`, corev1.PodDeletionCost)
-					i.Expect(kubetest.PatchPod(i.t.Context(), i.admin, &pod, cost)).To(Succeed())
-				}
-			}
+		w := workloadsIn(i.t, documented(i.t, "recipes.md", recipe, "yaml")...)[0]
+		w.Spec.MinReadySeconds = 0
+		w.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64)
+		p := i.newPool(map[string][]int{"a": {10, 90}})
+		p.deploy(w)
 
-			i.kubectl("set", "image", "--namespace", p.name, "deployment/"+w.Name, "app=next")
-			pods := slices.DeleteFunc(p.settle(4), func(pod corev1.Pod) bool { return pod.Spec.Containers[0].Image != "next" })
-			i.Expect(p.zonesOf(pods)).To(ConsistOf("a", "b"), "%s, with the holder in %s", recipe, zoneOfHolder)
-		}
+		old := p.settle(2)
+		holder := slices.IndexFunc(old, func(pod corev1.Pod) bool { return pod.Spec.NodeName == p.name+"-a1" })
+		i.Expect(holder).NotTo(Equal(-1), "no Pod is on the fuller machine")
+		i.Expect(kubetest.PatchPod(i.t.Context(), i.admin, &old[holder], deletedLast)).To(Succeed())
+
+		i.kubectl("set", "image", "--namespace", p.name, "deployment/"+w.Name, "app=next")
+		i.Eventually(p.settle).WithArguments(2).Should(HaveEach(HaveField("Spec.Containers",
+			ConsistOf(HaveField("Image", "next")))))
+		pods := p.settle(2)
+		i.Expect(pods[0].Spec.NodeName).NotTo(Equal(pods[1].Spec.NodeName), recipe)
 	}
 }
 
