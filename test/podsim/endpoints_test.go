@@ -23,7 +23,9 @@ func (c *sidecar) makeHandlers() {
 	c.statusHandler = c.withPod(httpapi.NewHandler(e, nil))
 	c.controlHandler = c.withPod(httpapi.NewControlHandler(e, e, c.commands))
 	if c.permits != nil {
-		c.commands.OnStarting, c.commands.OnStopping, c.commands.OnFailed = c.awaitPorts, c.hold, c.permits.CommandFailed
+		c.commands.OnStarting = c.awaitPorts
+		c.commands.OnStopping = c.delayConnections
+		c.commands.OnFailed = c.permits.CommandFailed
 	}
 }
 
@@ -89,10 +91,10 @@ func (c *sidecar) awaitPorts(_ context.Context, term string) error {
 	return nil
 }
 
-// hold makes new connections wait, and returns when the app has none.
-func (c *sidecar) hold(_ context.Context, term string) error {
-	name, limit := fmt.Sprint("hold ", c.nextNumber()), c.now+c.times.StopBudget
-	c.permits.Hold(c.now, term)
+// delayConnections makes new connections wait, and returns when the app has none.
+func (c *sidecar) delayConnections(_ context.Context, term string) error {
+	name, limit := fmt.Sprint("delay ", c.nextNumber()), c.now+c.times.StopBudget
+	c.permits.DelayConnections(c.now, term)
 	c.updateForwarder()
 	for wait := 5 * ms; c.now < limit; wait = 50 * ms {
 		time.Sleep(wait)

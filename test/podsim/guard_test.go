@@ -96,8 +96,8 @@ func (g *guardProcess) do(e guard.Effect) {
 		g.order(e.Order)
 	case guard.Kill:
 		g.then(g.killCommand)
-	case guard.Hold:
-		g.act("hold new connections", func() {
+	case guard.DelayConnections:
+		g.act("delay new connections", func() {
 			g.call(e, guard.Idle, func(ctx context.Context) error { return g.client.Stopping(ctx, e.Start.Term) })
 		})
 	case guard.End:

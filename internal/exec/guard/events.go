@@ -21,7 +21,7 @@ const (
 	Broken                     // there can be no more replies, because of Event.Err
 	Exited                     // the command's own process has exited; Event.Result
 	Gone                       // all its processes have exited; Event.Result, or Event.Err if it has not started
-	Idle                       // the answer to Hold: the forwarder has no connection to the command
+	Idle                       // the answer to DelayConnections: the forwarder has no connection to the command
 	Done                       // the answer to Record or End; Event.Err
 )
 
@@ -49,14 +49,14 @@ type EffectKind uint8
 
 // The effects.
 const (
-	Begin  EffectKind = iota // ask for permits for Effect.Start from now on
-	Launch                   // start a keeper with Effect.Order and Effect.Env; it answers with Gone
-	Order                    // send Effect.Order to the keeper
-	Kill                     // send SIGKILL to all processes of the command, without the keeper
-	Hold                     // make new connections of Effect.Start wait, for at most Effect.Limit
-	Record                   // record the run of scheduled work, within Effect.Limit
-	End                      // send Effect.Report to the candidate, within Effect.Limit
-	Exit                     // exit with Effect.Code, or because of Effect.Err
+	Begin            EffectKind = iota // ask for permits for Effect.Start from now on
+	Launch                             // start a keeper with Effect.Order and Effect.Env; it answers with Gone
+	Order                              // send Effect.Order to the keeper
+	Kill                               // send SIGKILL to all processes of the command, without the keeper
+	DelayConnections                   // make new connections of Effect.Start wait, for at most Effect.Limit
+	Record                             // record the run of scheduled work, within Effect.Limit
+	End                                // send Effect.Report to the candidate, within Effect.Limit
+	Exit                               // exit with Effect.Code, or because of Effect.Err
 )
 
 // Effect is one thing to do. Only the fields of its kind are set.

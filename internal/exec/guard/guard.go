@@ -155,7 +155,7 @@ func (d *driver) do(ctx context.Context, e Effect) {
 		if d.gone != nil {
 			d.kill()
 		}
-	case Hold:
+	case DelayConnections:
 		d.call(ctx, e, Idle, func(ctx context.Context) error { return d.Leadership.Stopping(ctx, e.Start.Term) })
 	case Record:
 		d.call(ctx, e, Done, d.Leadership.RecordRun)

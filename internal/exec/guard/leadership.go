@@ -85,9 +85,9 @@ type Leadership interface { //nolint:interfacebloat // one method for each messa
 // candidate is in the guard's process.
 type Contact struct {
 	Reporter Reporter
-	// Hold is set instead for a sidecar without permits. The connection must stay open exactly as long
-	// as a process of the command lives.
-	Hold syscall.Conn
+	// Lifeline is set instead for a sidecar without permits. The connection must stay open exactly as
+	// long as a process of the command lives.
+	Lifeline syscall.Conn
 }
 
 // Report says how a start has ended. Cause is empty if the command has not run.

@@ -16,9 +16,9 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// hold takes the place of a permit beside a sidecar of a release without permits. It is an open
+// lifeline takes the place of a permit beside a sidecar of a release without permits. It is an open
 // request, during which that sidecar does not release the lease.
-type hold struct {
+type lifeline struct {
 	start uint64
 	conn  syscall.Conn // nil if the sidecar is so old that it knows no such request
 	end   func()
@@ -26,16 +26,16 @@ type hold struct {
 
 // askOldSidecar returns the state of a sidecar without permits as a permit.
 func (s *Sidecar) askOldSidecar(ctx context.Context, start Start) (sidecarclient.Leadership, error) {
-	h := s.currentHold()
-	if h.start != start.Number {
+	line := s.currentLifeline()
+	if line.start != start.Number {
 		var err error
-		h, err = s.openHold(ctx, start)
+		line, err = s.openLifeline(ctx, start)
 		if err != nil {
 			return sidecarclient.Leadership{}, s.controlError(err)
 		}
-		s.swapHold(h).close()
+		s.swapLifeline(line).close()
 		if s.start.get() != start { // Ended has come first
-			h.close()
+			line.close()
 		}
 	}
 	l, err := s.askState(ctx)
@@ -55,7 +55,7 @@ func oldDeletion(l sidecarclient.Leadership) election.Deletion {
 	return election.NotDeleted
 }
 
-func (s *Sidecar) openHold(ctx context.Context, start Start) (hold, error) {
+func (s *Sidecar) openLifeline(ctx context.Context, start Start) (lifeline, error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var conn syscall.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -65,36 +65,36 @@ func (s *Sidecar) openHold(ctx context.Context, start Start) (hold, error) {
 	ended := make(chan error, 1)
 	go func() {
 		path := "/v1/command/running?term=" + url.QueryEscape(start.Term)
-		ended <- s.at(s.Control()).Hold(ctx, path, requestTimeout, func() { close(accepted) })
+		ended <- s.at(s.Control()).KeepOpen(ctx, path, requestTimeout, func() { close(accepted) })
 	}()
 	select {
 	case <-accepted:
-		return hold{start: start.Number, conn: conn, end: cancel}, nil
+		return lifeline{start: start.Number, conn: conn, end: cancel}, nil
 	case err := <-ended:
 		cancel()
 		if e, ok := errors.AsType[*sidecarclient.StatusError](err); ok && e.Code == http.StatusNotFound {
-			return hold{start: start.Number}, nil
+			return lifeline{start: start.Number}, nil
 		}
-		return hold{}, cmp.Or(err, net.ErrClosed)
+		return lifeline{}, cmp.Or(err, net.ErrClosed)
 	}
 }
 
-func (h hold) close() {
-	if h.end != nil {
-		h.end()
+func (line lifeline) close() {
+	if line.end != nil {
+		line.end()
 	}
 }
 
-func (s *Sidecar) currentHold() hold {
+func (s *Sidecar) currentLifeline() lifeline {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.hold
+	return s.lifeline
 }
 
-func (s *Sidecar) swapHold(h hold) (before hold) {
+func (s *Sidecar) swapLifeline(line lifeline) (before lifeline) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before = s.hold
-	s.hold = h
+	before = s.lifeline
+	s.lifeline = line
 	return before
 }

@@ -81,7 +81,7 @@ func (m *StateMachine) stepRunning(e Event) {
 	}
 	justAsked := m.exits.asked() && !c.asked
 	if e.Kind == Replied && justAsked { // the deletion shows that an earlier signal was the kubelet's
-		m.holdConnections()
+		m.delayConnections()
 	}
 	c.asked = m.exits.asked()
 	if m.now >= c.permit.Ends {
@@ -198,7 +198,7 @@ func (m *StateMachine) endTerm(why cause.Cause, reason string) {
 		left := max(c.permit.Schedule().Kill, c.permit.FinishBy, m.now) - m.now // while the renewals succeed
 		logging.WarnIf(why.Failed(), m.Log, "term ended, stopping the command",
 			"term", m.start.Term, "cause", string(why), "reason", reason, "killIn", left.Round(time.Millisecond).String())
-		m.holdConnections()
+		m.delayConnections()
 	}
 }
 
@@ -209,16 +209,16 @@ func (m *StateMachine) pass(sig syscall.Signal) {
 		return
 	}
 	m.order(stopping.PassExit, sig)
-	m.holdConnections()
+	m.delayConnections()
 }
 
-// holdConnections makes new connections wait, because the command is asked to exit (rule 25 of
+// delayConnections makes new connections wait, because the command is asked to exit (rule 25 of
 // docs/architecture.md). Without an answer, the keeper delays the signal for as long as its
 // schedule allows.
-func (m *StateMachine) holdConnections() {
+func (m *StateMachine) delayConnections() {
 	if c := &m.command; c.permit.Forwards && c.ownProcessRuns() {
 		m.Log.Info("new connections wait, and the command's signal waits for the open ones", "term", m.start.Term)
-		m.emit(Effect{Kind: Hold, Start: m.start, Limit: c.permit.Budget})
+		m.emit(Effect{Kind: DelayConnections, Start: m.start, Limit: c.permit.Budget})
 	}
 }
 

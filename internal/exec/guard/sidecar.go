@@ -58,7 +58,7 @@ type Sidecar struct {
 	control    string                  // the address of the control endpoints
 	disconnect context.CancelFunc      // ends the request that connect keeps open
 	event      *sidecarclient.Document // the latest one of the stream; nil once Follow has taken it
-	hold       hold
+	lifeline   lifeline
 }
 
 // NewSidecar returns the leadership of the sidecar at these addresses.
@@ -133,7 +133,7 @@ func (s *Sidecar) connectOnce(ctx context.Context, connected func()) error {
 	client := s.at(s.control)
 	s.disconnect = cancel
 	s.mu.Unlock()
-	return client.Hold(ctx, "/v1/command?heartbeat=true", requestTimeout, connected)
+	return client.KeepOpen(ctx, "/v1/command?heartbeat=true", requestTimeout, connected)
 }
 
 func sleep(ctx context.Context, d time.Duration) {
@@ -188,7 +188,7 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 		}
 		l = sidecarclient.Leadership{Document: *event, Permits: !s.old}
 	}
-	if s.old && s.currentHold().conn == nil { // only the stop budget protects a hand-over
+	if s.old && s.currentLifeline().conn == nil { // only the stop budget protects a hand-over
 		l.FinishForMs = 0
 		l.HeldForMs = 0
 	}
@@ -277,8 +277,8 @@ func (s *Sidecar) Begin(start Start) { s.start.swap(start) }
 // Contact implements Leadership.
 func (s *Sidecar) Contact() Contact {
 	start := s.start.get().Number
-	if h := s.currentHold(); h.start == start {
-		return Contact{Hold: h.conn}
+	if line := s.currentLifeline(); line.start == start {
+		return Contact{Lifeline: line.conn}
 	}
 	return Contact{Reporter: Reporter{Control: s.Control(), Program: s.id, Start: start}}
 }
@@ -301,7 +301,7 @@ func (s *Sidecar) Ended(ctx context.Context, r Report) error {
 	client.Start = s.start.swap(Start{}).Number
 	client.Cause = r.Cause
 	client.Killed = r.Killed
-	s.swapHold(hold{}).close()
+	s.swapLifeline(lifeline{}).close()
 	path := "/v1/stopped"
 	if r.Outcome != Interrupted {
 		path = "/v1/command/ended?failed=" + strconv.FormatBool(r.Outcome == Failed)

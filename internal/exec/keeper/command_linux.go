@@ -92,16 +92,16 @@ func (c *Command) startKeeper(t *tree, env []string, contact guard.Contact) erro
 	syscall.CloseOnExec(ends[0])
 	t.keeper.socket = os.NewFile(uintptr(ends[0]), "keeper")
 	t.order(stopping.NoAction) // the keeper starts the command when it has a schedule
-	hold := noFile
-	if contact.Hold != nil {
-		hold, err = inheritable(contact.Hold)
+	lifeline := noFile
+	if contact.Lifeline != nil {
+		lifeline, err = inheritable(contact.Lifeline)
 		if err != nil { // the sidecar has just closed it
 			return fmt.Errorf("%w: %w", guard.ErrTooLate, err)
 		}
-		defer unix.Close(hold)
+		defer unix.Close(lifeline)
 	}
 	t.keeperPID, err = launch{
-		link: ends[1], hold: hold, reporter: contact.Reporter, foreground: t.wantsTerminal, signals: c.signals,
+		link: ends[1], lifeline: lifeline, reporter: contact.Reporter, foreground: t.wantsTerminal, signals: c.signals,
 		path: c.path, argv: c.argv, env: slices.Concat(c.env, env),
 	}.start()
 	return err

@@ -28,18 +28,18 @@ const (
 // launch is what a new keeper must know. It inherits its files under numbers that are free in the
 // guard, because the command may need any other file that the guard has inherited.
 type launch struct {
-	link, hold int // files; see guard.Contact
-	reporter   guard.Reporter
-	foreground bool // the command gets the terminal at its start
-	signals    Signals
-	path       string
-	argv, env  []string
+	link, lifeline int // files; see guard.Contact
+	reporter       guard.Reporter
+	foreground     bool // the command gets the terminal at its start
+	signals        Signals
+	path           string
+	argv, env      []string
 }
 
 // start starts the keeper, and returns its PID.
 func (l launch) start() (int, error) {
 	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %d %t %d %t %d",
-		launchVariable, l.link, l.hold, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start))
+		launchVariable, l.link, l.lifeline, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start))
 	packed := packWords(append([]string{l.reporter.Control, l.reporter.Program, l.path}, l.argv...))
 	for i, part := range slices.Collect(slices.Chunk(packed, partSize)) {
 		env = append(env, partVariable(i)+"="+string(part))
@@ -77,7 +77,7 @@ func unpackWords(packed string) (words []string) {
 // inheritedLaunch returns false unless this process is a keeper.
 func inheritedLaunch() (l launch, ok bool) {
 	_, err := fmt.Sscan(os.Getenv(launchVariable),
-		&l.link, &l.hold, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start)
+		&l.link, &l.lifeline, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start)
 	if err != nil {
 		return launch{}, false
 	}

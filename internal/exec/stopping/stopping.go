@@ -98,9 +98,9 @@ const (
 
 // waitingSignal has not reached the command yet.
 type waitingSignal struct {
-	sig       syscall.Signal
-	due       time.Duration // the end of Settings.Patience
-	heldUntil time.Duration // until then, it also waits for Idle
+	sig    syscall.Signal
+	due    time.Duration // the end of Settings.Patience
+	idleBy time.Duration // until then, it also waits for Idle
 }
 
 // StateMachine makes the decisions for one start of a command. The keeper passes each event to
@@ -207,7 +207,7 @@ func (m *StateMachine) follow(o Order) {
 		m.pass(syscall.Signal(o.Signal), o.Action == PassExit)
 	case Idle:
 		for i := range m.waiting {
-			m.waiting[i].heldUntil = 0
+			m.waiting[i].idleBy = 0
 		}
 	case Suspend:
 		m.emit(SuspendAll)
@@ -246,14 +246,14 @@ func (m *StateMachine) askToExit() {
 
 func (m *StateMachine) enqueue(sig syscall.Signal, exits bool) {
 	s := m.schedule
-	if slices.ContainsFunc(m.waiting, func(w waitingSignal) bool { return w.sig == sig && w.heldUntil > m.now }) {
+	if slices.ContainsFunc(m.waiting, func(w waitingSignal) bool { return w.sig == sig && w.idleBy > m.now }) {
 		return // the kernel merges pending signals too
 	}
 	w := waitingSignal{sig: sig, due: m.now + min(m.Patience, (s.Kill-m.now)/10)}
 	if exits {
 		// The signal waits for the open connections (rule 25). After the end of the term, that wait counts from the end.
 		forwarderWait := s.Signal - s.Refuse
-		w.heldUntil = min(m.now, s.Refuse) + forwarderWait
+		w.idleBy = min(m.now, s.Refuse) + forwarderWait
 	}
 	m.waiting = append(m.waiting, w)
 }
@@ -264,7 +264,7 @@ func (m *StateMachine) dueAt(w waitingSignal) time.Duration {
 	if m.exited { // no connection is left to wait for
 		return w.due
 	}
-	return max(w.due, min(w.heldUntil, m.schedule.Signal))
+	return max(w.due, min(w.idleBy, m.schedule.Signal))
 }
 
 func (m *StateMachine) sendDue() {

@@ -33,9 +33,9 @@ type Commands struct {
 
 	permits     []permit // one for each program
 	connections []connection
-	// holds has each older podlease exec that runs a command. Such a program does not know permits.
-	// Instead, it keeps a request open for as long as its command lives.
-	holds []string
+	// lifelines has each older podlease exec that runs a command. Such a program does not know
+	// permits. Instead, it keeps a request open for as long as its command lives.
+	lifelines []string
 }
 
 // permit is for the latest start of a program.
@@ -148,20 +148,20 @@ func (c *Commands) Beat(now time.Duration, program string) {
 	}
 }
 
-// Hold counts the command of a program without permits as living until EndHold. It returns false if
-// too many do.
-func (c *Commands) Hold(program string) bool {
-	if len(c.holds) == maxPrograms {
+// OpenLifeline counts the command of a program without permits as living until CloseLifeline. It
+// returns false if too many do.
+func (c *Commands) OpenLifeline(program string) bool {
+	if len(c.lifelines) == maxPrograms {
 		return false
 	}
-	c.holds = append(c.holds, program)
+	c.lifelines = append(c.lifelines, program)
 	return true
 }
 
-// EndHold ends one Hold.
-func (c *Commands) EndHold(program string) {
-	if i := slices.Index(c.holds, program); i >= 0 {
-		c.holds = slices.Delete(c.holds, i, i+1)
+// CloseLifeline ends one lifeline of a program.
+func (c *Commands) CloseLifeline(program string) {
+	if i := slices.Index(c.lifelines, program); i >= 0 {
+		c.lifelines = slices.Delete(c.lifelines, i, i+1)
 	}
 }
 
@@ -170,7 +170,7 @@ func (c *Commands) permitted(now time.Duration) bool {
 }
 
 // Live reports whether a command may act.
-func (c *Commands) Live(now time.Duration) bool { return c.permitted(now) || len(c.holds) > 0 }
+func (c *Commands) Live(now time.Duration) bool { return c.permitted(now) || len(c.lifelines) > 0 }
 
 // Present reports whether a podlease exec is connected, or has a permit.
 func (c *Commands) Present(now time.Duration) bool { return len(c.connections) > 0 || c.permitted(now) }
@@ -186,6 +186,6 @@ func (c *Commands) Frozen(now time.Duration) bool {
 // has reported the end, and the candidate trusts that report.
 func (c *Commands) OthersRun(now time.Duration, program string) bool {
 	otherConnected := slices.ContainsFunc(c.connections, func(o connection) bool { return o.program != program })
-	otherHolds := slices.ContainsFunc(c.holds, func(other string) bool { return other != program })
-	return program != "" && (c.permitted(now) || len(c.connections) == 0 || otherConnected || otherHolds)
+	otherLifeline := slices.ContainsFunc(c.lifelines, func(other string) bool { return other != program })
+	return program != "" && (c.permitted(now) || len(c.connections) == 0 || otherConnected || otherLifeline)
 }

@@ -165,9 +165,9 @@ func (c Client) Post(ctx context.Context, path string) (Document, error) {
 	return parseDocument(body)
 }
 
-// Hold keeps a request to a control endpoint open until the sidecar or ctx ends it. It calls
+// KeepOpen keeps a request to a control endpoint open until the sidecar or ctx ends it. It calls
 // connected when the sidecar has accepted the request, and fails if that takes longer than timeout.
-func (c Client) Hold(ctx context.Context, path string, timeout time.Duration, connected func()) error {
+func (c Client) KeepOpen(ctx context.Context, path string, timeout time.Duration, connected func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	slow := time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })

@@ -83,13 +83,13 @@ func TestWatchEndsWhenTheHeartbeatsStop(t *testing.T) {
 	})
 }
 
-func TestHoldGivesUpOnASilentSidecar(t *testing.T) {
+func TestKeepOpenGivesUpOnASilentSidecar(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := server(func(r *http.Request) (*http.Response, error) {
 			<-r.Context().Done()
 			return nil, context.Cause(r.Context())
 		}).client()
-		err := c.Hold(t.Context(), "/v1/command", time.Second, func() { t.Error("connected") })
+		err := c.KeepOpen(t.Context(), "/v1/command", time.Second, func() { t.Error("connected") })
 		if u, ok := errors.AsType[*url.Error](err); !ok || !u.Timeout() || strings.Contains(err.Error(), c.URL) {
 			t.Errorf("error %v, want a timeout without the address", err)
 		}

@@ -112,8 +112,8 @@ func (f *Forwarder) Report() (report protocol.Report, up bool) {
 }
 
 const (
-	// holdInterval is how often Hold checks for open connections.
-	holdInterval = 5 * time.Millisecond
+	// idleInterval is how often DelayConnections checks for open connections.
+	idleInterval = 5 * time.Millisecond
 	// portsInterval is how often AwaitPorts checks the forwarder's report. portsPatience is below the
 	// time limit of podlease exec, which then asks again.
 	portsInterval = time.Millisecond
@@ -129,11 +129,11 @@ func (f *Forwarder) AwaitPorts(ctx context.Context, term string) error {
 	return nil
 }
 
-// Hold makes the new connections of this term wait, and returns when the app has no connection
-// through the forwarder. It gives up after the stop budget.
-func (f *Forwarder) Hold(ctx context.Context, term string) error {
-	f.change(func() { f.permits.Hold(boottime.Now(), term) })
-	if !f.await(ctx, holdInterval, f.permits.stopBudget, f.permits.Idle) {
+// DelayConnections makes the new connections of this term wait, and returns when the app has no
+// connection through the forwarder. It gives up after the stop budget.
+func (f *Forwarder) DelayConnections(ctx context.Context, term string) error {
+	f.change(func() { f.permits.DelayConnections(boottime.Now(), term) })
+	if !f.await(ctx, idleInterval, f.permits.stopBudget, f.permits.Idle) {
 		return &election.RefusedError{Reason: "the forwarder may still have connections to the command"}
 	}
 	return nil

@@ -33,11 +33,11 @@ type Permits struct {
 	earlierUntil time.Duration // like grantedUntil for earlier connections, on which no confirmation can arrive
 	confirmed    bool          // the connected forwarder has confirmed its stop
 
-	readyTerm string        // the last term in which the app has been ready
-	warmAt    time.Duration // the end of the probe's initial delay in that term
-	unready   bool          // the app wants no new clients
-	heldTerm  string        // the term in which new connections wait, or empty
-	heldUntil time.Duration
+	readyTerm    string        // the last term in which the app has been ready
+	warmAt       time.Duration // the end of the probe's initial delay in that term
+	unready      bool          // the app wants no new clients
+	delayedTerm  string        // the term in which new connections wait, or empty
+	delayedUntil time.Duration
 
 	ports        appPorts
 	lastTerm     string // the last term in which the candidate has been active
@@ -96,7 +96,7 @@ func (p *Permits) Update(now time.Duration, f Facts) Update {
 	if s.term() != "" {
 		holder = protocol.Holder{}
 	}
-	p.endHold(now, s)
+	p.endDelay(now, s)
 	hasNews := p.changed(s) || p.sent.Holder != holder || p.grace != f.Ending.Grace
 	due := hasNews || now >= p.orderAt
 	p.grace = f.Ending.Grace
@@ -156,12 +156,12 @@ func (p *Permits) LeavePorts(leave bool) { p.leftToOthers = leave }
 
 // appPorts returns the part of an order about the app's ports. The forwarder may take them from a
 // command only if this is the command's last start in the term: a reload or a restart needs them
-// again. The caller has called endHold.
+// again. The caller has called endDelay.
 func (p *Permits) appPorts(s state) protocol.AppPorts {
 	inLastTerm := func(term string) bool { return term != "" && term == p.lastTerm }
 	ends := !s.Active() || p.stage(s) == protocol.Exiting
 	return protocol.AppPorts{
-		Standby: s.standby, Stopping: !s.standby && ends && inLastTerm(p.heldTerm),
+		Standby: s.standby, Stopping: !s.standby && ends && inLastTerm(p.delayedTerm),
 		Failed: inLastTerm(p.failedTerm), LeftToOthers: p.leftToOthers,
 	}
 }
@@ -175,11 +175,12 @@ func (p *Permits) Ready(term string, warmAt time.Duration) {
 // SetUnready says whether the app wants no new clients.
 func (p *Permits) SetUnready(unready bool) { p.unready = unready }
 
-// Hold makes the new connections of a term wait, also after a drain and a resume (rule 25).
-func (p *Permits) Hold(now time.Duration, term string) {
+// DelayConnections makes the new connections of a term wait, also after a drain and a resume (rule
+// 25).
+func (p *Permits) DelayConnections(now time.Duration, term string) {
 	if present := p.sent.Permit.Term; present == "" || present == term {
-		p.heldTerm = term
-		p.heldUntil = now + p.stopBudget
+		p.delayedTerm = term
+		p.delayedUntil = now + p.stopBudget
 	}
 }
 
@@ -206,11 +207,11 @@ func (s state) term() string {
 	return ""
 }
 
-// endHold ends a hold whose time has passed. An app may outlive its signal, as a JVM outlives
-// SIGQUIT, so a hold lasts longer only if the term or the Pod is about to end.
-func (p *Permits) endHold(now time.Duration, s state) {
-	if now >= p.heldUntil && s.Active() && !s.Ending.Deleted() {
-		p.heldTerm = ""
+// endDelay ends a delay whose time has passed. An app may outlive its signal, as a JVM outlives
+// SIGQUIT, so a delay lasts longer only if the term or the Pod is about to end.
+func (p *Permits) endDelay(now time.Duration, s state) {
+	if now >= p.delayedUntil && s.Active() && !s.Ending.Deleted() {
+		p.delayedTerm = ""
 	}
 }
 
@@ -220,9 +221,9 @@ func (p *Permits) stage(s state) protocol.Stage {
 		return protocol.Serving // as in a zero permit
 	case !s.Active():
 		return protocol.Finishing
-	case s.Term == p.heldTerm && s.Ending.Deleted():
+	case s.Term == p.delayedTerm && s.Ending.Deleted():
 		return protocol.Exiting
-	case s.Term == p.heldTerm:
+	case s.Term == p.delayedTerm:
 		return protocol.Signalled
 	case p.probed && s.Term != p.readyTerm:
 		return protocol.Starting
@@ -230,7 +231,7 @@ func (p *Permits) stage(s state) protocol.Stage {
 	return protocol.Serving
 }
 
-// changed reports whether the forwarder needs a new permit at once. The caller has called endHold.
+// changed reports whether the forwarder needs a new permit at once. The caller has called endDelay.
 func (p *Permits) changed(s state) bool {
 	last := p.sent.Permit
 	permitDiffers := last.Term != s.term() || last.Stage != p.stage(s) || last.AppCloses != s.appCloses
@@ -265,7 +266,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	term := s.term()
 	// A longer permit for a silent forwarder would only delay the hand-over.
 	silent := term != "" && term == last.Term && p.report.Order < p.granted
-	p.endHold(now, s)
+	p.endDelay(now, s)
 	if silent && !p.changed(s) {
 		return p.sent
 	}

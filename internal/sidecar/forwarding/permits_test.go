@@ -113,7 +113,7 @@ func TestOnlyAHolderToleratesALongSilence(t *testing.T) {
 	}
 }
 
-func TestAHoldOutlastsTheStopBudgetOnlyInAPodThatEnds(t *testing.T) {
+func TestADelayOutlastsTheStopBudgetOnlyInAPodThatEnds(t *testing.T) {
 	retired, nextTerm := active, active
 	retired.Ending.Deletion, nextTerm.Term = election.DeletionCertain, "next"
 	for name, steps := range map[string][]struct {
@@ -130,8 +130,8 @@ func TestAHoldOutlastsTheStopBudgetOnlyInAPodThatEnds(t *testing.T) {
 		"a new term begins": {{2 * s, active, protocol.Signalled}, {3 * s, nextTerm, protocol.Starting}},
 	} {
 		p := granted()
-		p.Hold(2*s, "term")
-		p.Hold(2*s, "earlier")
+		p.DelayConnections(2*s, "term")
+		p.DelayConnections(2*s, "earlier")
 		for _, step := range steps {
 			order := p.order(step.at, step.l, protocol.Holder{})
 			if order.Permit.Stage != step.want {
@@ -142,13 +142,13 @@ func TestAHoldOutlastsTheStopBudgetOnlyInAPodThatEnds(t *testing.T) {
 	}
 }
 
-func TestAHoldDuringADrainOutlastsTheResume(t *testing.T) {
+func TestADelayDuringADrainOutlastsTheResume(t *testing.T) {
 	p, draining := granted(), state{Leadership: election.Leadership{Term: active.Term}}
 	p.order(2*s, draining, protocol.Holder{})
-	p.Hold(2*s, active.Term)
-	p.endHold(2*s, draining)
+	p.DelayConnections(2*s, active.Term)
+	p.endDelay(2*s, draining)
 	if p.changed(draining) || p.order(3*s, active, protocol.Holder{}).Permit.Stage != protocol.Signalled {
-		t.Errorf("%+v: want a hold from the resume on, because the command still gets its signal", p)
+		t.Errorf("%+v: want a delay from the resume on, because the command still gets its signal", p)
 	}
 }
 
@@ -193,7 +193,7 @@ func TestOnlyACommandThatEndsForGoodLosesItsPorts(t *testing.T) {
 		p := granted()
 		p.Update(s, Facts{Leadership: active.Leadership, HasCommand: true})
 		if tt.announced {
-			p.Hold(s, active.Term)
+			p.DelayConnections(s, active.Term)
 		}
 		for _, now := range []time.Duration{s, 60 * s} {
 			if got := p.Update(now, Facts{Leadership: tt.then, HasCommand: true}).Order.Stopping; got != tt.want {
@@ -210,7 +210,7 @@ func TestAResumeNeedsANewConfirmationOfFreePorts(t *testing.T) {
 		p.Receive(s, protocol.Report{Order: order.Number, Shares: true})
 	}
 	confirm(active.Leadership)
-	p.Hold(s, active.Term)
+	p.DelayConnections(s, active.Term)
 	confirm(election.Leadership{Term: active.Term})
 	if p.PortsFree(active.Term) {
 		t.Error("the ports count as free, although the forwarder may have taken them in the drain")

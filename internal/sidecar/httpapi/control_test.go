@@ -88,8 +88,8 @@ func (v *verbs) Grant(s permits.Start) bool {
 // Confirm implements httpapi.Commands.
 func (v *verbs) Confirm(s permits.Start) { v.calls = append(v.calls, fmt.Sprint("confirm ", s)) }
 
-// Hold implements httpapi.Commands.
-func (v *verbs) Hold(id string) (func(), bool) { return v.Connect(id) }
+// OpenLifeline implements httpapi.Commands.
+func (v *verbs) OpenLifeline(id string) (func(), bool) { return v.Connect(id) }
 
 // OthersRun implements httpapi.Commands.
 func (v *verbs) OthersRun(id string) bool { return id == "one-of-two" }

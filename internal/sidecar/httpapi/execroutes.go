@@ -43,7 +43,7 @@ func (c *Control) commandRuns(w http.ResponseWriter, r *http.Request, commands C
 	start := startOf(r)
 	switch {
 	case start.Number == 0:
-		c.holdCommand(w, r, commands)
+		c.serveLifeline(w, r, commands)
 	case r.URL.Query().Get("gone") == "true":
 		commands.Confirm(start)
 		c.answer(w, nil)
@@ -97,10 +97,10 @@ func (c *Control) stopped(r *http.Request, verbs Verbs, commands Commands) error
 	})
 }
 
-// holdCommand serves a podlease exec without permits. It keeps the request open for as long as a
+// serveLifeline serves a podlease exec without permits. It keeps the request open for as long as a
 // process of the command lives.
-func (c *Control) holdCommand(w http.ResponseWriter, r *http.Request, commands Commands) {
-	end, ok := commands.Hold(r.Header.Get(sidecarclient.CommandHeader))
+func (c *Control) serveLifeline(w http.ResponseWriter, r *http.Request, commands Commands) {
+	end, ok := commands.OpenLifeline(r.Header.Get(sidecarclient.CommandHeader))
 	if !ok {
 		tooManyCommands(w)
 		return

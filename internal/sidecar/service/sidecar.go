@@ -135,7 +135,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 	if s.forwarder != nil {
 		cfg.Forwarder = s.forwarder
 		s.command.OnStarting = s.forwarder.AwaitPorts
-		s.command.OnStopping = s.forwarder.Hold
+		s.command.OnStopping = s.forwarder.DelayConnections
 	}
 	s.candidate, err = election.New(s.locker, cfg)
 	if err != nil {

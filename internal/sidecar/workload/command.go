@@ -126,11 +126,11 @@ func (c *Command) Confirm(s permits.Start) {
 	c.change(func(now time.Duration) { c.commands.Confirm(now, s) })
 }
 
-// Hold counts the command of a podlease exec without permits as living until the caller calls end.
-// It returns false if too many live.
-func (c *Command) Hold(id string) (end func(), ok bool) {
-	ok = c.locked(func(time.Duration) bool { return c.commands.Hold(id) })
-	end = sync.OnceFunc(func() { c.change(func(time.Duration) { c.commands.EndHold(id) }) })
+// OpenLifeline counts the command of a podlease exec without permits as living until the caller
+// calls end. It returns false if too many live.
+func (c *Command) OpenLifeline(id string) (end func(), ok bool) {
+	ok = c.locked(func(time.Duration) bool { return c.commands.OpenLifeline(id) })
+	end = sync.OnceFunc(func() { c.change(func(time.Duration) { c.commands.CloseLifeline(id) }) })
 	return end, ok
 }
 

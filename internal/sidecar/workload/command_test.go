@@ -73,7 +73,7 @@ func TestPodleaseExecIsFrozenIfItsHeartbeatsStopAndNoCommandLives(t *testing.T) 
 		want(time.Hour, false, "an older version sends no heartbeats")
 		c.Alive("one")
 		want(2*time.Second, false, "only one heartbeat is missing")
-		end, _ := c.Hold("one")
+		end, _ := c.OpenLifeline("one")
 		want(time.Hour, false, "its command lives")
 		end()
 		c.Alive("another")
@@ -85,7 +85,7 @@ func TestPodleaseExecIsFrozenIfItsHeartbeatsStopAndNoCommandLives(t *testing.T) 
 
 func TestCommandOfAKilledPodleaseExecStillCounts(t *testing.T) {
 	var c workload.Command
-	end, _ := c.Hold("killed")
+	end, _ := c.OpenLifeline("killed")
 	_, _ = c.Connect("next")
 	if !c.Live() || !c.OthersRun("next") {
 		t.Error("the command does not count while it lives")
