@@ -188,8 +188,8 @@ func (c *Controller) write(ctx context.Context, s situation, onCleared func(term
 			errs = append(errs, ignoreOutdated(err))
 			continue
 		}
-		for _, n := range ch.notices {
-			c.Events.Eventf(w.pod, nil, n.kind, n.reason, n.action, "%s", n.text)
+		for _, e := range ch.events {
+			c.Events.Eventf(w.pod, nil, e.kind, e.reason, e.action, "%s", e.text)
 		}
 		if ch.labels != nil {
 			onCleared(termOf(w.pod))

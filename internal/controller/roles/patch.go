@@ -24,14 +24,14 @@ const requestTimeout = timing.LongestWrite
 type change struct {
 	labels, annotations map[string]any
 	condition           *corev1.PodCondition
-	notices             []notice // to record when the patch has succeeded
+	events              []podEvent // to record when the patch has succeeded
 }
 
-// notice is an event on a Pod.
-type notice struct{ kind, reason, action, text string }
+// podEvent is a Kubernetes Event about a Pod.
+type podEvent struct{ kind, reason, action, text string }
 
-func (c *change) notify(kind, reason, action, text string) {
-	c.notices = append(c.notices, notice{kind, reason, action, text})
+func (c *change) addEvent(kind, reason, action, text string) {
+	c.events = append(c.events, podEvent{kind, reason, action, text})
 }
 
 // patchPod changes labels, annotations and a condition of the Pod with this UID. It patches the

@@ -40,7 +40,7 @@ type write struct {
 func (w write) whole() change {
 	c := w.change
 	c.annotations = maps.Clone(c.annotations)
-	c.notices = slices.Concat(c.notices, w.ending.notices)
+	c.events = slices.Concat(c.events, w.ending.events)
 	maps.Copy(c.annotations, w.ending.annotations)
 	return c
 }
@@ -87,13 +87,13 @@ func (s situation) addPlan(w *write) {
 	// Each plan names the failure again, but it gets only one event.
 	reasonChanges := w.condition != nil && w.condition.Reason != commandCondition(pod).Reason
 	if text := s.plan.failures[pod.UID]; text != "" && reasonChanges {
-		w.notify(corev1.EventTypeWarning, "CommandFailed", "HandOver", text)
+		w.addEvent(corev1.EventTypeWarning, "CommandFailed", "HandOver", text)
 	}
 	if record, changes := s.plan.trials[pod.UID]; changes {
 		maps.Copy(w.annotations, difference(pod.Annotations, map[string]string{annotations.Trial: record.String()}))
 	}
 	if text := s.plan.interrupted[pod.UID]; text != "" {
-		w.notify(corev1.EventTypeWarning, "TrialInterrupted", "HandOver", text)
+		w.addEvent(corev1.EventTypeWarning, "TrialInterrupted", "HandOver", text)
 	}
 	if m := s.plan.move; m != nil && m.from.UID == pod.UID {
 		kind := corev1.EventTypeWarning
@@ -104,7 +104,7 @@ func (s situation) addPlan(w *write) {
 		if m.cause == rollout {
 			w.ending.annotations[annotations.AskedIn] = orNil(pod.Annotations[annotations.ActiveSince])
 		}
-		w.ending.notify(kind, "RoleMoved", "HandOver", "The controller asks the active Pod to hand over: "+m.why)
+		w.ending.addEvent(kind, "RoleMoved", "HandOver", "The controller asks the active Pod to hand over: "+m.why)
 	}
 }
 
@@ -118,7 +118,7 @@ func (s situation) addPauses(w *write) {
 	case rival != nil:
 		other := rival.Namespace + "/" + rival.Name
 		if reasons.Conflict != other {
-			w.notify(corev1.EventTypeWarning, "NodeListConflict", "Pause", fmt.Sprintf(
+			w.addEvent(corev1.EventTypeWarning, "NodeListConflict", "Pause", fmt.Sprintf(
 				"The Pod is paused, because it uses %s, and Pod %s uses %s: delete the Pod with the wrong list",
 				nodelist.Of(pod), other, nodelist.Of(rival)))
 		}

@@ -53,8 +53,8 @@ func connectionsThatFit(ports int) int {
 // keeps its last order: the permit expires, and the active Pod still checks each connection.
 func followSidecar(ctx context.Context, o *options, r *relay.Relay, log logr.Logger) {
 	dialer := net.Dialer{Timeout: time.Second}
-	socket, notices := protocol.Socket(o.controlListen), notifier{cfg: o.relay}
-	defer notices.stop()
+	socket, redirects := protocol.Socket(o.controlListen), redirector{cfg: o.relay}
+	defer redirects.stop()
 	check := appCheck{cfg: o.relay, serves: r.Serves}
 	defer check.stop()
 	log.Info("waiting for a sidecar with --forward", "socket", socket)
@@ -63,7 +63,7 @@ func followSidecar(ctx context.Context, o *options, r *relay.Relay, log logr.Log
 			log.Info("sidecar connected")
 			protocol.Exchange(ctx, conn, r.Reports, func(order protocol.Order) {
 				r.Follow(order)
-				notices.follow(ctx, order)
+				redirects.follow(ctx, order)
 				check.follow(ctx, order)
 			})
 			log.Info("sidecar disconnected")

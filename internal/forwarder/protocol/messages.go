@@ -70,7 +70,7 @@ const (
 type Holder struct {
 	IP   netip.Addr
 	Term string
-	// Secret signs the notices of later holders to this Pod. Only readers of the nodes know it.
+	// Secret signs the redirects of later holders to this Pod. Only readers of the nodes know it.
 	Secret string
 }
 

@@ -41,7 +41,7 @@ func (r *Relay) endConnections() {
 	since := r.now - r.stoppedAt
 	shutdownOver := since >= shutdownTime
 	graceOver := since >= r.order.Grace
-	// No sidecar and no notice can name another holder any more.
+	// No sidecar and no redirect can name another holder any more.
 	noRoute := r.decision.Route.Target == routing.Nowhere
 	for _, p := range r.ports {
 		mayWait := !shutdownOver || (!graceOver && p.waitsAtPeer())

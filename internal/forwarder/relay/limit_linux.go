@@ -5,9 +5,9 @@ import (
 	"errors"
 )
 
-// noticeRoom is how many extra connections may bring a new holder's address (rule 24), while waiting
-// clients fill the limit.
-const noticeRoom = 4
+// redirectRoom is how many extra connections may bring a new holder's address (rule 24), while
+// waiting clients fill the limit.
+const redirectRoom = 4
 
 var errLimit = errors.New("too many connections: raise podlease.io/forward-memory, which sets --max-connections")
 
@@ -16,7 +16,7 @@ var errLimit = errors.New("too many connections: raise podlease.io/forward-memor
 func (r *Relay) makeRoom(l listener) bool {
 	limit := r.cfg.MaxConnections
 	if l.forPeers && !r.decision.Route.Target.Local() {
-		return r.connections < limit+noticeRoom
+		return r.connections < limit+redirectRoom
 	}
 	if r.connections < limit {
 		return true

@@ -114,7 +114,7 @@ func (r *Relay) readHello(c *connection) {
 		r.enter(c, queued)
 	case strings.HasPrefix(line, routing.CheckPrefix):
 		r.answer(c, r.checkApp(c.port, line))
-	case r.stateMachine.Note(r.now, line):
+	case r.stateMachine.FollowRedirect(r.now, line):
 		r.answer(c, routing.Noted)
 		r.poller.wake() // for the next decision
 	default:

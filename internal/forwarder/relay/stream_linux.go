@@ -84,12 +84,12 @@ func (s *stream) write(p []byte) int {
 	return n
 }
 
-// readLine reads a line of a greeting or a whole notice, and no byte more. The result is short if
+// readLine reads a line of a greeting or a whole redirect, and no byte more. The result is short if
 // the stream has ended.
 func (s *stream) readLine(buffer []byte) (line string, done bool) {
 	missing := func() int {
-		if bytes.HasPrefix(s.kept, []byte(routing.NoticePrefix)) {
-			return routing.NoticeSize - len(s.kept)
+		if bytes.HasPrefix(s.kept, []byte(routing.RedirectPrefix)) {
+			return routing.RedirectSize - len(s.kept)
 		}
 		return routing.GreetingSize - len(s.kept)
 	}

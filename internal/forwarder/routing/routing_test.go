@@ -174,27 +174,27 @@ func TestTheGreetingIsTheSameInAllVersions(t *testing.T) {
 	}
 }
 
-func TestOnlyASignedNoticeChangesTheRoute(t *testing.T) {
-	m, valid := New(podIP, 30*s), Notice("key", holder.IP, holder.Term)
-	if m.Note(s, Notice("", holder.IP, holder.Term)) {
-		t.Error("a Pod that has published no secret accepts a notice")
+func TestOnlyASignedRedirectChangesTheRoute(t *testing.T) {
+	m, valid := New(podIP, 30*s), Redirect("key", holder.IP, holder.Term)
+	if m.FollowRedirect(s, Redirect("", holder.IP, holder.Term)) {
+		t.Error("a Pod that has published no secret accepts a redirect")
 	}
 	m.Apply(s, *permit(20 * s))
 	for _, wrong := range []string{
-		"", valid[:NoticeSize-1], strings.Replace(valid, "10.0.0.2", "10.0.0.3", 1),
-		Notice("guess", holder.IP, holder.Term), Notice("key", netip.IPv6Loopback(), holder.Term),
+		"", valid[:RedirectSize-1], strings.Replace(valid, "10.0.0.2", "10.0.0.3", 1),
+		Redirect("guess", holder.IP, holder.Term), Redirect("key", netip.IPv6Loopback(), holder.Term),
 	} {
-		if m.Note(30*s, wrong) || m.Decide(30*s) != closed {
+		if m.FollowRedirect(30*s, wrong) || m.Decide(30*s) != closed {
 			t.Errorf("the machine accepts %q", wrong)
 		}
 	}
-	m.Note(30*s, valid)
+	m.FollowRedirect(30*s, valid)
 	m.Apply(31*s, protocol.Order{})
 	if got := m.Decide(31 * s).Route; got != peer {
 		t.Errorf("beside a sidecar that knows no holder: route %v, want %v", got, peer)
 	}
 	m.Apply(32*s, protocol.Order{Holder: protocol.Holder{IP: holder.IP, Term: "later"}})
-	if m.Note(32*s, valid) || m.Decide(32*s).Route.Term != "later" {
-		t.Error("a late notice replaces the address from the sidecar")
+	if m.FollowRedirect(32*s, valid) || m.Decide(32*s).Route.Term != "later" {
+		t.Error("a late redirect replaces the address from the sidecar")
 	}
 }

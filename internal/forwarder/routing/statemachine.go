@@ -70,9 +70,9 @@ type StateMachine struct {
 	hurried            bool            // a new connection cannot wait for the permit's WarmAt
 	overdueAt          time.Duration   // a new connection has waited long enough for the open ones
 
-	holder     protocol.Holder
-	fromNotice bool // holder is from a notice, and stays until the sidecar knows one
-	orderedAt  time.Duration
+	holder       protocol.Holder
+	fromRedirect bool // holder is from a redirect, and stays until the sidecar knows one
+	orderedAt    time.Duration
 
 	ports  protocol.AppPorts // of the last order
 	served map[string]bool   // the ports at which an app has accepted a connection since the term began
@@ -88,11 +88,11 @@ func New(podIP netip.Addr, maxWait time.Duration) *StateMachine {
 func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 	m.orderedAt = now
 	m.ports = order.AppPorts
-	// A sidecar that is cut off from the nodes must not erase the address of a notice (rule 24).
+	// A sidecar that is cut off from the nodes must not erase the address of a redirect (rule 24).
 	sidecarKnowsHolder := order.Permit.Term != "" || MayDial(m.podIP, order.Holder.IP)
-	if sidecarKnowsHolder || !m.fromNotice {
+	if sidecarKnowsHolder || !m.fromRedirect {
 		m.holder = order.Holder
-		m.fromNotice = false
+		m.fromRedirect = false
 	}
 	p := order.Permit
 	m.withdrawn = p.Term == ""

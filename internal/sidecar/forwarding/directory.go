@@ -21,7 +21,7 @@ const (
 	urgentInterval  = 50 * time.Millisecond
 	slowInterval    = time.Second
 	maxFieldLength  = 64
-	// maxFormer is how many former holders a new one notifies.
+	// maxFormer is how many former holders get a redirect from a new one.
 	maxFormer = 4
 )
 
