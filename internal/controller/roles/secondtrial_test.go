@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 func TestALateDatabaseStopsNoRollout(t *testing.T) {
@@ -79,6 +81,9 @@ func TestTheSidecarKnowsForHowLongItsTrialCanFail(t *testing.T) {
 	c.run(time.Minute, func() bool { return c.holder != nil && !c.old(c.holder) })
 	if !strict(c.holder) || slices.ContainsFunc(c.that(c.old), strict) {
 		t.Error("want the mark on the Pod on trial, and on no old Pod")
+	}
+	if got, want := c.holder.Annotations[annotations.Trial], `{"canFail":true}`; got != want {
+		t.Errorf("the mark is %s, want %s, which released sidecars read", got, want)
 	}
 	if c.run(time.Minute, never); len(c.that(strict)) > 0 {
 		t.Error("a Pod keeps the mark after the rollout")

@@ -45,14 +45,13 @@ func (i interruption) explain(c candidate) string {
 	}[i]
 }
 
-// trialRecord is the content of podlease.io/trial.
+// trialRecord is the content of podlease.io/trial. The controller writes it, and reads it back.
 type trialRecord struct {
 	Interruptions []interruption `json:"interruptions,omitempty"`
 	// Excused is the time of an end of the app container that does not count: its machine has caused it,
 	// or the revision gets a second trial.
 	Excused string `json:"excused,omitempty"`
-	// CanFail tells the sidecar that an old Pod gets the role back if this Pod is unready.
-	CanFail bool `json:"canFail,omitempty"`
+	annotations.TrialForSidecar
 	// RepeatAt is when this Pod gets the revision's second trial.
 	RepeatAt time.Time `json:"repeatAt,omitzero"`
 	// Repeated names the revision whose second trial has begun. All Pods of the workload get it, so that it

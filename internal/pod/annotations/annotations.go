@@ -71,6 +71,13 @@ const (
 	Conflict  = Prefix + "conflict"
 )
 
+// TrialForSidecar is the part of the JSON in [Trial] that the sidecar reads. The controller writes
+// it.
+type TrialForSidecar struct {
+	// CanFail says that an old Pod gets the role back if this Pod is unready.
+	CanFail bool `json:"canFail,omitempty"`
+}
+
 // Spread is the annotation by which the chart lets the controller move the Pods of a Redis StatefulSet.
 const Spread = Prefix + "spread"
 

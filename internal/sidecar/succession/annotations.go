@@ -97,9 +97,7 @@ func appContainer(a map[string]string) string {
 
 // trialCanFail reads the controller's record of the Pod's trial.
 func trialCanFail(a map[string]string) bool {
-	var trial struct {
-		CanFail bool `json:"canFail"`
-	}
+	var trial annotations.TrialForSidecar
 	_ = json.Unmarshal([]byte(a[annotations.Trial]), &trial)
 	return trial.CanFail
 }
