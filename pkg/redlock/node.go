@@ -53,7 +53,9 @@ const (
 	OpRelease Op = "release"
 )
 
-// Keys are the names that one lock uses on every node.
+// Keys are the names that one lock uses on every node. A candidate writes Lock and Fence when it
+// gets a vote, and the holder writes Run. All candidates read these three, and podlease status
+// reads the first two. A release publishes on the channels, and standbys listen there.
 type Keys struct {
 	Lock    string // the lease
 	Fence   string // the counter of fencing tokens

@@ -23,7 +23,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
-// File is the content of the file that the chart creates from its values.
+// File is the content of the file that the chart creates from its values. The controller reads it,
+// and podlease doctor reads a part of it from the ConfigMap.
 type File struct {
 	ClusterName         string            `json:"clusterName"`
 	RoleLabel           string            `json:"roleLabel"`

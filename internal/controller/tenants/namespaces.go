@@ -32,7 +32,7 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// managedBy marks the objects that podlease may change.
+// managedBy marks the objects that podlease may change. The controller writes and reads this label.
 const (
 	managedBy      = "app.kubernetes.io/managed-by"
 	managedByValue = "podlease-controller"

@@ -16,12 +16,13 @@ import (
 	"github.com/podlease/podlease/internal/controller/redisusers"
 )
 
-// Keys of the two Secrets of a quorum that podlease deploys.
+// Keys of the two Secrets of a quorum that podlease deploys. The controller writes them, and reads
+// them back. A comment names the other readers.
 const (
 	presentKey  = "key"
 	previousKey = "previous-key"
-	authorities = "ca.crt"
-	usersFile   = "users.acl"
+	authorities = "ca.crt"    // sidecars, from the Secret in their namespace
+	usersFile   = "users.acl" // Redis at its start, and the chart at an upgrade
 )
 
 // largestFile is the maximum size of the users of all namespaces in the file. A Secret has at most
@@ -38,7 +39,8 @@ func (k quorumKeys) equal(other quorumKeys) bool {
 	return k.Equal(other.Keys) && bytes.Equal(k.authorities, other.authorities)
 }
 
-// credentials returns the content of a Secret for clients.
+// credentials returns the content of a Secret for clients. The controller writes it, and sidecars
+// read their namespace's Secret as files.
 func (k quorumKeys) credentials(user string) map[string][]byte {
 	data := map[string][]byte{"username": []byte(user), "password": []byte(k.Password(user))}
 	if len(k.authorities) > 0 {

@@ -8,7 +8,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 )
 
-// Reporter reports to a sidecar on one start of a command. The zero value reports nothing.
+// Reporter sends the keeper's reports to the sidecar, on one start of a command. The zero value
+// reports nothing.
 type Reporter struct {
 	Control string // the sidecar's control address
 	Program string // see sidecarclient.CommandHeader

@@ -25,8 +25,8 @@ const (
 	partSize = 64 << 10
 )
 
-// launch is what a new keeper must know. It inherits its files under numbers that are free in the
-// guard, because the command may need any other file that the guard has inherited.
+// launch is what the guard passes to a new keeper. The keeper inherits its files under numbers that
+// are free in the guard, because the command may need any other file that the guard has inherited.
 type launch struct {
 	link, lifeline int // files; see guard.Contact
 	reporter       guard.Reporter

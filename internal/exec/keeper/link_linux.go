@@ -11,13 +11,14 @@ import (
 	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
-// order is a message from the guard. The keeper answers each order with its status.
+// order is a message from the guard to the keeper. The keeper answers each order with its status.
 type order = stopping.Order
 
 // goneAck is the guard's answer to the status Gone. No other order is without a schedule.
 var goneAck order
 
-// status is a message from the keeper. It replaces the one before, so a lost one does no harm.
+// status is a message from the keeper to the guard. It replaces the one before, so a lost one does
+// no harm.
 type status struct {
 	PID          int32  // of the command's own process, and of its group; 0 before the start
 	Errno        uint32 // why the command did not start

@@ -15,7 +15,7 @@ import (
 // marker shows podlease exec probe that a command runs in this container. It is an abstract socket.
 // A socket needs no writable directory, and the kernel removes it when the process ends. All
 // containers of a Pod share the namespace of abstract sockets, so the name contains the container's
-// mount namespace.
+// mount namespace. The guard opens it.
 type marker struct{ socket *net.UnixConn }
 
 const markerPrefix = "@podlease-exec/"

@@ -37,7 +37,7 @@ const (
 	Resume          // continue them
 )
 
-// Order is a message from the guard. It has a fixed size.
+// Order is a message from the guard to the keeper. It has a fixed size.
 type Order struct {
 	Schedule term.Schedule
 	// Asked says that the guard has passed on a signal to exit, and that the Pod is being deleted. That signal is

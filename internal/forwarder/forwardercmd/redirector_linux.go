@@ -20,7 +20,9 @@ const (
 	redirectInterval = time.Second
 )
 
-// redirector sends this Pod's address to the former holders while it is active (rule 24).
+// redirector sends this Pod's address to the former holders while it is active (rule 24). Their
+// sidecars may be frozen or cut off from the nodes, while a Service still sends them clients.
+// Without a redirect, their forwarders would not find this Pod.
 type redirector struct {
 	cfg     relay.Config
 	term    string

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Order is the sidecar's whole state, as far as the forwarder needs it.
+// Order goes from the sidecar to its forwarder. It has the sidecar's whole state, as far as the
+// forwarder needs it.
 type Order struct {
 	Number uint64   // grows with each order
 	Permit Permit   // zero unless this Pod is active, or its app finishes its requests
@@ -74,7 +75,7 @@ type Holder struct {
 	Secret string
 }
 
-// Report is the forwarder's state. The forwarder answers each order with one.
+// Report is the forwarder's state. The forwarder answers each order of its sidecar with one.
 type Report struct {
 	Order uint64 // the number of the last order that the forwarder has applied
 	// Passing says that the forwarder has a connection to the app, or may open one.

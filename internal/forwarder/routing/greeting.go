@@ -7,7 +7,8 @@ import (
 )
 
 // Forwarders of different versions talk to each other during a rollout, so these lines must not
-// change. Each has GreetingSize bytes.
+// change. Each has GreetingSize bytes. A standby's forwarder asks, and the active Pod's forwarder
+// answers.
 const (
 	GreetingSize = 50
 	// Full is the answer of a forwarder that has reached its limit of connections.

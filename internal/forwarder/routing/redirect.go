@@ -11,13 +11,13 @@ import (
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 )
 
-// A redirect gives a former holder's forwarder the address of the new holder, because its own
+// In a redirect, the new holder's forwarder sends its address to a former holder's forwarder, whose
 // sidecar may be frozen or cut off from the nodes (rule 24). Like a greeting, its form must not
 // change.
 const (
 	RedirectPrefix = "podlease/1 moved "
 	RedirectSize   = 3 * GreetingSize
-	// Noted is the answer to a valid redirect.
+	// Noted is the former holder's answer to a valid redirect.
 	Noted = "podlease/1 noted 00000000000000000000000000000000\n"
 )
 

@@ -33,7 +33,7 @@ const WaitAllowed = "a duration from 100ms to 10m, such as 30s"
 // ValidWait checks how long a new connection may wait.
 func ValidWait(d time.Duration) bool { return d >= 100*time.Millisecond && d <= 10*time.Minute }
 
-// Port is one forwarded port.
+// Port is one forwarded port. The webhook writes it into the forwarder's flag --port.
 type Port struct {
 	Name   string
 	Listen uint16 // for clients
@@ -75,5 +75,6 @@ func Collide(ports []Port) bool {
 }
 
 // MarkerSocket names the abstract Unix socket that a forwarder has while it listens at this address
-// of the app. So a probe in the Pod does not take the forwarder for the app.
+// of the app. So a probe in the Pod does not take the forwarder for the app. The sidecar and
+// podlease exec probe look for it.
 func MarkerSocket(app netip.AddrPort) string { return "@podlease-shared-port/" + app.String() }

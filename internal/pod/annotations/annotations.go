@@ -5,7 +5,8 @@ package annotations
 // Prefix is the prefix of every key of podlease.
 const Prefix = "podlease.io/"
 
-// Keys that users write.
+// Keys that users write. The webhook reads them, and writes those that a mode implies. If podlease
+// also sends orders in a key, its comment says "writers -> readers".
 const (
 	Mode          = Prefix + "mode"
 	Inject        = Prefix + "inject"
@@ -16,7 +17,7 @@ const (
 	RenewInterval = Prefix + "renew-interval"
 	StopBudget    = Prefix + "stop-budget"
 	NodeTimeout   = Prefix + "node-timeout"
-	Priority      = Prefix + "priority"
+	Priority      = Prefix + "priority" // also: controller -> sidecar, controller; see SavedPriority
 	Fencing       = Prefix + "fencing"
 	LogLevel      = Prefix + "log-level"
 	AppHealth     = Prefix + "app-health"
@@ -27,7 +28,7 @@ const (
 	OnIneligible  = Prefix + "on-ineligible"
 	Command       = Prefix + "command"
 	StopSignal    = Prefix + "stop-signal"
-	Copy          = Prefix + "copy"
+	Copy          = Prefix + "copy" // also: webhook -> sidecar, controller, tool
 	Wait          = Prefix + "wait"
 	RunID         = Prefix + "run-id"
 	HTTPPort      = Prefix + "http-port"
@@ -38,37 +39,39 @@ const (
 	ForwardWait   = Prefix + "forward-wait"
 	ForwardCPU    = Prefix + "forward-cpu"
 	ForwardMemory = Prefix + "forward-memory"
-	StepDown      = Prefix + "step-down"
-	Paused        = Prefix + "paused"
+	StepDown      = Prefix + "step-down" // also: tool, controller -> sidecar, controller
+	Paused        = Prefix + "paused"    // also: tool, webhook, controller -> sidecar, controller, tool
 )
 
-// Keys that podlease writes.
+// Keys that podlease writes. Each comment says "writers -> readers". The webhook writes only when
+// Kubernetes creates the Pod, and sets Role to standby then. If a sidecar cannot reset Role,
+// FencingToken and ActiveSince after its term, the controller does.
 const (
-	Injected     = Prefix + "injected"
-	Status       = Prefix + "status"
-	Role         = Prefix + "role"
-	FencingToken = Prefix + "fencing-token"
-	ActiveSince  = Prefix + "active-since"
-	Lowered      = Prefix + "lowered"
-	Reason       = Prefix + "reason"
-	Unready      = Prefix + "unready"
-	EarlyExit    = Prefix + "early-exit"
+	Injected     = Prefix + "injected"      // webhook -> sidecar, webhook, controller, tool, the chart's selectors
+	Status       = Prefix + "status"        // webhook -> sidecar, webhook, controller, tool, the chart's policy
+	Role         = Prefix + "role"          // sidecar -> Services, controller, tool
+	FencingToken = Prefix + "fencing-token" // sidecar -> controller, tool; on a Lease object: sidecar -> sidecars
+	ActiveSince  = Prefix + "active-since"  // sidecar -> controller, tool, sidecar
+	Lowered      = Prefix + "lowered"       // controller -> sidecar, controller
+	Reason       = Prefix + "reason"        // sidecar -> tool
+	Unready      = Prefix + "unready"       // controller -> sidecar
+	EarlyExit    = Prefix + "early-exit"    // controller -> sidecar
 
-	PriorityLimit = Prefix + "priority-limit"
-	SavedPriority = Prefix + "saved-priority"
-	SavedPaused   = Prefix + "saved-paused"
-	LockPaused    = Prefix + "lock-paused"
-	Turn          = Prefix + "turn"
-	Nudge         = Prefix + "nudge"
-	AskedIn       = Prefix + "asked-in"
-	Trial         = Prefix + "trial"
-	WaitedFor     = Prefix + "waited-for"
-	Relieve       = Prefix + "relieve"
+	PriorityLimit = Prefix + "priority-limit" // controller -> sidecar, controller
+	SavedPriority = Prefix + "saved-priority" // controller -> controller
+	SavedPaused   = Prefix + "saved-paused"   // controller, tool -> controller, tool
+	LockPaused    = Prefix + "lock-paused"    // webhook, controller -> sidecar, controller, tool
+	Turn          = Prefix + "turn"           // tool -> sidecar
+	Nudge         = Prefix + "nudge"          // tool -> kubelet, which then updates the sidecar's files
+	AskedIn       = Prefix + "asked-in"       // controller -> sidecar, controller
+	Trial         = Prefix + "trial"          // controller -> sidecar, controller
+	WaitedFor     = Prefix + "waited-for"     // sidecar -> controller
+	Relieve       = Prefix + "relieve"        // controller -> sidecar
 
-	LockHash  = Prefix + "lock-hash"
-	NodesHash = Prefix + "nodes-hash"
-	SameAs    = Prefix + "same-as"
-	Conflict  = Prefix + "conflict"
+	LockHash  = Prefix + "lock-hash"  // webhook -> controller
+	NodesHash = Prefix + "nodes-hash" // webhook -> controller
+	SameAs    = Prefix + "same-as"    // webhook -> controller, tool
+	Conflict  = Prefix + "conflict"   // controller -> sidecar, controller, tool
 )
 
 // TrialForSidecar is the part of the JSON in [Trial] that the sidecar reads. The controller writes
@@ -86,17 +89,21 @@ const Spread = Prefix + "spread"
 const SharedLocks = "_shared/"
 
 // StepDownFailed begins a value of [StepDown] if the app has failed, so that it gets only the stop
-// budget. Any other value asks for a planned end.
+// budget. Any other value asks for a planned end. The controller writes this prefix, and the
+// sidecar reads it.
 const StepDownFailed = "failed/"
 
-// StepDownCordon begins a value of [StepDown] if the Pod's machine is cordoned.
+// StepDownCordon begins a value of [StepDown] if the Pod's machine is cordoned. The controller
+// writes it. The sidecar and the controller read it.
 const StepDownCordon = "cordon/"
 
-// ActiveCondition is the type of the Pod condition that the readiness gate uses.
+// ActiveCondition is the type of the Pod condition that the readiness gate uses. The sidecar writes
+// it. The kubelet reads its status, and the controller and the tool read its reason.
 const ActiveCondition = Prefix + "active"
 
 // CommandWorks is the type of the Pod condition that holds back a rollout with on-loss: exec until
-// the new revision's command has run.
+// the new revision's command has run. The controller writes it. The kubelet, the controller and the
+// tool read it.
 const CommandWorks = Prefix + "command-works"
 
 // Reasons of the condition CommandWorks after a failure.
@@ -107,7 +114,8 @@ const (
 	TrialInterrupted = "TrialInterrupted"
 )
 
-// MachineSilent is the reason of the condition Ready if the controller has set it to false.
+// MachineSilent is the reason of the condition Ready if the controller has set it to false. The
+// controller and the tool read it.
 const MachineSilent = "MachineSilent"
 
 // Reasons of ActiveCondition while the sidecar runs the readiness probe of a command.
@@ -179,7 +187,8 @@ func FollowsProbes(appHealth string) bool {
 	return appHealth == "" || appHealth == Auto || appHealth == AppHealthStrict
 }
 
-// DeletionCost is the annotation by which Kubernetes chooses the Pods to delete when it scales down.
+// DeletionCost is the annotation by which Kubernetes chooses the Pods to delete when it scales
+// down. The sidecar writes it, and the controller removes it with a stale role.
 const DeletionCost = "controller.kubernetes.io/pod-deletion-cost"
 
 // ActiveCost makes Kubernetes delete the active Pod last. It is the largest value, and no template

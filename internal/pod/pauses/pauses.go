@@ -1,6 +1,6 @@
 // Package pauses defines the record of a namespace's paused locks. The tool writes it, and the
-// controller applies it to Pods. It is a ConfigMap, because it must outlive all Pods, work for every
-// kind of workload, and start no rollout.
+// webhook and the controller apply it to Pods. It is a ConfigMap, because it must outlive all Pods,
+// work for every kind of workload, and start no rollout.
 package pauses
 
 import (

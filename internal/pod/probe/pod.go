@@ -21,7 +21,8 @@ const (
 const WordSeparator = "\x1f"
 
 // PodProbe is a probe that a Pod must pass while its command runs. The kubelet's verdict does not
-// show that, because the probe always passes on a standby.
+// show that, because the probe always passes on a standby. The webhook writes it as JSON, and the
+// sidecar reads it.
 type PodProbe struct {
 	Container string `json:"container"`
 	Kind      Kind   `json:"kind"`
@@ -30,7 +31,7 @@ type PodProbe struct {
 	Spec
 }
 
-// Result is what podlease exec probe reports about one check.
+// Result is what podlease exec probe reports to the sidecar about one check.
 type Result struct {
 	// Container and Kind name the probe. An older podlease exec leaves them empty.
 	Container string

@@ -9,13 +9,14 @@ import (
 	"github.com/podlease/podlease/internal/lease/cause"
 )
 
-// podlease exec sends these when its command has ended: why, and "true" if it has got SIGKILL.
+// The guard sends these to the sidecar when its command has ended: why, and "true" if it has got
+// SIGKILL.
 const (
 	CauseHeader  = "Podlease-Cause"
 	KilledHeader = "Podlease-Killed"
 )
 
-// History is the body of GET /v1/history.
+// History is the body of GET /v1/history. The sidecar writes it, and podlease history reads it.
 type History struct {
 	Identity string `json:"identity"`
 	// Since is the start of the sidecar, or the end of the last term that it has forgotten.

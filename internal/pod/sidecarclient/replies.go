@@ -6,43 +6,49 @@ import (
 	"github.com/podlease/podlease/internal/lease/cause"
 )
 
-// FencingTokenHeader carries the fencing token while the candidate is active.
+// The sidecar writes each header and body of a reply, and reads each header of a request. The
+// comments name the program at the other end.
+
+// FencingTokenHeader carries the fencing token while the candidate is active. Apps read it.
 const FencingTokenHeader = "Podlease-Fencing-Token"
 
 // StopBudgetHeader carries the stop budget in every reply, such as 2.5s. After the candidate stops
-// being active, no other candidate can acquire the lease for that long.
+// being active, no other candidate can acquire the lease for that long. The guard reads it.
 const StopBudgetHeader = "Podlease-Stop-Budget"
 
 // GracePeriodHeader carries the grace period in every reply, such as 30s: the sidecar's
-// --grace-period, or that of the Pod's deletion.
+// --grace-period, or that of the Pod's deletion. The guard reads it.
 const GracePeriodHeader = "Podlease-Grace-Period"
 
-// ForwardHeader is "true" in every reply of a sidecar that has a forwarder.
+// ForwardHeader is "true" in every reply of a sidecar that has a forwarder. The guard reads it.
 const ForwardHeader = "Podlease-Forward"
 
 // CommandHeader names the podlease exec that sends a request, with a text that no other one uses.
 // When its command has ended, the sidecar then knows whether the command of another one may still
-// run.
+// run. The guard and the keeper send it.
 const CommandHeader = "Podlease-Command"
 
 // StartHeader has the number of the command's start that a request of podlease exec is about. The
-// first start has the number 1.
+// first start has the number 1. The guard and the keeper send it.
 const StartHeader = "Podlease-Start"
 
-// PermitsHeader is "true" in every reply of a sidecar that grants permits to podlease exec.
+// PermitsHeader is "true" in every reply of a sidecar that grants permits to podlease exec. The
+// guard reads it.
 const PermitsHeader = "Podlease-Permits"
 
-// DeletedHeader is "true" in every reply while the Pod's deletion is certain.
+// DeletedHeader is "true" in every reply while the Pod's deletion is certain. The guard reads it.
 const DeletedHeader = "Podlease-Deleted"
 
 // ControlHeader has the address of the control endpoints in every reply, such as 127.0.0.1:8485.
+// The guard reads it.
 const ControlHeader = "Podlease-Control"
 
 // HookHeader is "true" if the sidecar's own container in an injected Pod sends a request. Its preStop
 // hook does that when the Pod is deleted.
 const HookHeader = "Podlease-Hook"
 
-// Document is the leadership document, the body of most answers.
+// Document is the leadership document, the body of most answers. Apps, pkg/fencing, podlease exec,
+// the sidecar's hooks and the tool read it.
 type Document struct {
 	Lock     string `json:"lock"`
 	Identity string `json:"identity"`
@@ -120,7 +126,8 @@ type VoteCount struct {
 	Held   int `json:"held"`   // valid votes
 }
 
-// Checks is the body of /readyz and /livez.
+// Checks is the body of /readyz and /livez. The tool and the sidecar's command await read that of
+// /readyz.
 type Checks struct {
 	OK     bool    `json:"ok"`
 	Checks []Check `json:"checks"`
@@ -138,7 +145,8 @@ type Check struct {
 	Detail string `json:"detail"`
 }
 
-// Problem is the body of a reply to a request that has failed.
+// Problem is the body of a reply to a request that has failed. Each user of [Client] gets it as a
+// [StatusError].
 type Problem struct {
 	Error string `json:"error"`
 }

@@ -12,6 +12,7 @@ import (
 
 const (
 	// addressSuffix follows the prefix and the lock's name in the key of the active Pod's address.
+	// That Pod's sidecar writes the key, and the other sidecars read it for their forwarders.
 	addressSuffix = ":offer:address"
 	// addressLife does not depend on the TTL, so the key that expires last is the newest one.
 	addressLife = 30 * time.Second

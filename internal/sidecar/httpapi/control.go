@@ -37,6 +37,11 @@ func ParseRest(s string) (time.Duration, error) {
 	return d, nil
 }
 
+// controlPaths are the routes of the control address. These programs call them:
+//   - podlease exec probe: /v1/command/probed and /v1/command/started
+//   - the guard: the other routes of /v1/command, and /v1/stopped
+//   - the keeper: /v1/command/running
+//   - users, apps and the sidecar's hooks: the routes outside /v1/command
 var controlPaths = []string{
 	"/v1/command", "/v1/command/alive", "/v1/command/ended", "/v1/command/probed", "/v1/command/running",
 	"/v1/command/started", "/v1/command/stopping", "/v1/command/succeeded",

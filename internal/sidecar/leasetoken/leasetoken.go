@@ -63,7 +63,8 @@ func LeaseName(lock string) string {
 	return fmt.Sprintf("podlease-%.200s-%s", readable, hex.EncodeToString(sum[:4]))
 }
 
-// leaseObject has the fields of the object that a Source uses.
+// leaseObject has the fields of the object that a Source uses. Each new holder's sidecar reads and
+// writes it.
 type leaseObject struct {
 	APIVersion string   `json:"apiVersion"`
 	Kind       string   `json:"kind"`

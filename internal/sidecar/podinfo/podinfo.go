@@ -24,7 +24,8 @@ type Pod struct {
 	Annotations, Labels map[string]string
 }
 
-// Watch reads the downward-API files annotations and labels in a directory.
+// Watch reads the downward-API files annotations and labels in a directory. The kubelet writes
+// them.
 type Watch struct {
 	Dir string
 	Log logr.Logger

@@ -18,7 +18,8 @@ import (
 // errRestart is the reason for the exit after the end of a term, with --restarts-app.
 var errRestart error = &exit.Error{Code: exit.Lost, Text: "term ended, with --restarts-app"}
 
-// ordersFile is the content of --orders-file.
+// ordersFile is the content of --orders-file. The sidecar writes it, and reads it after its own
+// restart.
 type ordersFile struct {
 	Paused bool          `json:"paused"`
 	Rest   time.Duration `json:"restNs"` // the whole wait after a step-down; 0 once that wait has begun

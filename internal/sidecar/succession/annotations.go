@@ -11,7 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/podinfo"
 )
 
-// orders are what the Pod's annotations say.
+// orders are what the Pod's annotations say. Package annotations names the writer of each.
 type orders struct {
 	known                    bool // the sidecar has read the annotations
 	stripped                 bool // the Pod has started without the webhook's label or annotation

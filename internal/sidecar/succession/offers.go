@@ -9,7 +9,8 @@ import (
 )
 
 // These follow the prefix and the lock's name in the key of an offer. A fallback is the offer of a
-// standby whose command was unready in an earlier term. Only a holder reads fallbacks.
+// standby whose command was unready in an earlier term. The sidecars of standbys write both keys.
+// The lock's other sidecars read offers, but only the holder's reads fallbacks.
 const (
 	offerSuffix    = ":offer:ready"
 	fallbackSuffix = ":offer:fallback"

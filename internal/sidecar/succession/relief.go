@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// reliefSuffix and a hash follow the lock's name in the key of an offer to relieve a holder.
+	// reliefSuffix and a hash follow the lock's name in the key of an offer to relieve a holder. A
+	// standby's sidecar writes the key, and the holder's sidecar reads it.
 	reliefSuffix = ":offer:relief:"
 	// reliefInterval is how often a holder reads that offer.
 	reliefInterval = 5 * time.Second

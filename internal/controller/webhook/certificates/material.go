@@ -12,7 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Keys of the Secret. cert-manager also writes the first three.
+// Keys of the Secret. The controller writes and reads them, and cert-manager also writes the first
+// three. Redis reads its own certificate from such a Secret.
 const (
 	certificateKey = corev1.TLSCertKey
 	privateKey     = corev1.TLSPrivateKeyKey

@@ -13,7 +13,7 @@ import (
 )
 
 // supersededAt is the annotation with the time when a new authority replaced an old one that the
-// configuration still trusts.
+// configuration still trusts. Only the controller writes and reads it.
 const supersededAt = "podlease.io/ca-superseded"
 
 // bundles returns the caBundle fields of a configuration.
