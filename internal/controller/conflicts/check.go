@@ -55,8 +55,8 @@ func WayOut(a, b nodelist.List) string {
 }
 
 // cachedRival looks for a conflicting Pod in the cache. Unlike recentRival, it also finds the Pods
-// of older releases, which lack the labels. It reads each conflicting Pod again, because the cache
-// may not have seen its end.
+// that an older webhook has injected before an upgrade, which lack the labels. It reads each
+// conflicting Pod again, because the cache may not have seen its end.
 func (c Checker) cachedRival(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
 	others, err := PodsOf(ctx, c.Cached, nodelist.LockOf(pod))
 	if err != nil {

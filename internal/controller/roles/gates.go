@@ -70,7 +70,7 @@ func (p *planner) resetGates(u update) {
 // trial, because it takes over after a failure.
 func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 	open := c.active && c.gate.Reason == commandStarted
-	if passing.IsZero() { // an earlier release of podlease may have opened the gate
+	if passing.IsZero() { // an old controller may have opened the gate, before an upgrade
 		return open && c.gate.LastProbeTime.IsZero() && c.app.ready
 	}
 	readyAfter := u.trialLength() - u.minReady

@@ -52,7 +52,8 @@ func priorityAnnotations(pod *corev1.Pod, reason string, floor int) map[string]s
 }
 
 // readsLimit is false if the sidecar may be an old one, which follows only podlease.io/priority. The
-// controller then borrows that annotation, and saves the user's value.
+// controller then borrows that annotation, and saves the user's value. "Mixed versions" in
+// docs/architecture.md says when the two meet.
 func readsLimit(pod *corev1.Pod) bool {
 	status, _ := podview.ReadStatus(pod.Annotations)
 	return status.PriorityLimit
@@ -66,7 +67,7 @@ func usersAnnotation(pod *corev1.Pod) string {
 	switch {
 	case reason == "":
 		return present
-	case err != nil: // an old controller has lowered the Pod
+	case err != nil: // an old controller has lowered the Pod, before an upgrade
 		limit = lowered[reason]
 	case readsLimit(pod):
 		return present

@@ -76,7 +76,8 @@ func (p *planner) proves(u update, c candidate) bool {
 // condition's lastProbeTime remembers the result.
 //
 // The kubelet's verdict may stem from the Pod's time as a standby. So it counts only after the
-// sidecar has seen each probe pass. An old sidecar does not always report that.
+// sidecar has seen each probe pass. An old sidecar, from before an upgrade or from a pinned image,
+// does not always report that.
 func (p *planner) passingSince(c candidate) time.Time {
 	started := c.startedAt()
 	says := c.sidecarReason()

@@ -17,7 +17,8 @@ import (
 )
 
 // lifeline takes the place of a permit beside a sidecar of a release without permits. It is an open
-// request, during which that sidecar does not release the lease.
+// request, during which that sidecar does not release the lease. The guard meets such a sidecar
+// because the two can come from different images, which users pin separately.
 type lifeline struct {
 	start uint64
 	conn  syscall.Conn // nil if the sidecar is so old that it knows no such request

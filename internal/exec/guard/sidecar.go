@@ -51,7 +51,7 @@ type Sidecar struct {
 	start *latestStart
 
 	// Only Follow uses these.
-	old     bool           // the sidecar grants no permits
+	old     bool           // the sidecar grants no permits; see lifeline
 	checked netip.AddrPort // the control address that the sidecar named when findControl last succeeded
 
 	mu         sync.Mutex
@@ -97,7 +97,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	for beatAt := s.Clock(); ctx.Err() == nil; {
 		if now := s.Clock(); now >= beatAt {
 			beatAt = now + heartbeatInterval
-			// connect logs the errors, and an older sidecar does not know the endpoint.
+			// connect logs the errors, and the sidecar of an older, pinned image does not know the endpoint.
 			helpers.Go(func() { _, _ = s.heartbeat(ctx, s.Control()) })
 		}
 		a := s.ask(ctx)

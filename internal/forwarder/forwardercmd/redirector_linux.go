@@ -52,7 +52,8 @@ func (r *redirector) stop() {
 	r.senders.Wait()
 }
 
-// send tries the peer ports in turn, because an older Pod may not have all of them.
+// send tries the peer ports in turn, because a Pod of the app's previous revision may not have all
+// of them.
 func (r *redirector) send(ctx context.Context, ip netip.Addr, redirect string) {
 	for try, noted := 0, false; try < redirectTries && !noted && ctx.Err() == nil; try++ {
 		tryCtx, cancel := context.WithTimeout(ctx, redirectInterval)

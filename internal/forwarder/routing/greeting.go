@@ -35,10 +35,10 @@ func NewGreeting(term, port string) Greeting {
 	}
 }
 
-// Hurry replaces Hello if the client has waited for StateMachine.Patience. An older forwarder
-// rejects it.
+// Hurry replaces Hello if the client has waited for StateMachine.Patience. During a rollout, an
+// older forwarder rejects it.
 func (g Greeting) Hurry() string { return strings.Replace(g.Hello, "hello", "hurry", 1) }
 
 // Check asks whether the app accepts connections. No client follows, and the answer is Ready or NotYet.
-// An older forwarder rejects it.
+// During a rollout, an older forwarder rejects it.
 func (g Greeting) Check() string { return strings.Replace(g.Hello, "hello", "check", 1) }

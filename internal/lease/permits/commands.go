@@ -34,7 +34,8 @@ type Commands struct {
 	permits     []permit // one for each program
 	connections []connection
 	// lifelines has each older podlease exec that runs a command. Such a program does not know
-	// permits. Instead, it keeps a request open for as long as its command lives.
+	// permits. Instead, it keeps a request open for as long as its command lives. "Mixed versions" in
+	// docs/architecture.md says when the two meet.
 	lifelines []string
 }
 

@@ -63,7 +63,7 @@ func overlap(a, b string) bool {
 }
 
 // parse reads a list of addresses. If only an older release accepts the list, parse uses the text
-// of each address as the name of its node.
+// of each address as the name of its node. A Pod from before an upgrade can have such a list.
 func parse(list string) (out []nodes.Node) {
 	if parsed, err := nodes.ParseList([]string{list}); err == nil {
 		return parsed

@@ -10,7 +10,8 @@ import (
 // Reasons say why a Pod is paused. Each has its own annotation, so the end of one leaves the others.
 //
 // An old sidecar follows only podlease.io/paused. During its conflict, the controller borrows that
-// annotation, and keeps the user's value in podlease.io/saved-paused.
+// annotation, and keeps the user's value in podlease.io/saved-paused. "Mixed versions" in
+// docs/architecture.md says when the two meet.
 type Reasons struct {
 	// Own is the value that the user or the pause of the lock has given podlease.io/paused.
 	Own string

@@ -33,7 +33,8 @@ type PodProbe struct {
 
 // Result is what podlease exec probe reports to the sidecar about one check.
 type Result struct {
-	// Container and Kind name the probe. An older podlease exec leaves them empty.
+	// Container and Kind name the probe. The podlease exec of an older, pinned image leaves them
+	// empty.
 	Container string
 	Kind      Kind
 	Passed    bool
@@ -45,7 +46,7 @@ type Result struct {
 const PodProbesAllowed = `JSON such as [{"container":"app","kind":"startup","url":"tcp://127.0.0.1:9000"}]`
 
 // ParsePodProbes reads and checks a list of probes. It ignores unknown fields, which a newer webhook
-// may write.
+// may write if the sidecar's image is pinned.
 func ParsePodProbes(text string) (probes []PodProbe, err error) {
 	if err := json.Unmarshal([]byte(text), &probes); err != nil {
 		return nil, err

@@ -1,5 +1,7 @@
 // Package sidecarclient is the client of a sidecar's HTTP endpoints, and defines their replies. It
 // imports no other module, because users' programs link it through pkg/fencing.
+//
+// The sidecar may be older or newer than its client: see "Mixed versions" in docs/architecture.md.
 package sidecarclient
 
 import (

@@ -15,7 +15,8 @@ type Pod struct {
 	StopBudget time.Duration
 	Forwards   bool
 	Control    string // the address of the control endpoints
-	// Ending fills the headers from which older programs read what the document has too.
+	// Ending fills the headers from which older programs read what the document has too. Such a
+	// program is the podlease exec of a pinned image.
 	Ending func() election.Ending
 }
 

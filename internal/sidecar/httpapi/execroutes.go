@@ -98,7 +98,7 @@ func (c *Control) stopped(r *http.Request, verbs Verbs, commands Commands) error
 }
 
 // serveLifeline serves a podlease exec without permits. It keeps the request open for as long as a
-// process of the command lives.
+// process of the command lives. "Mixed versions" in docs/architecture.md says when the two meet.
 func (c *Control) serveLifeline(w http.ResponseWriter, r *http.Request, commands Commands) {
 	end, ok := commands.OpenLifeline(r.Header.Get(sidecarclient.CommandHeader))
 	if !ok {

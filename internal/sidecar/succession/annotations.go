@@ -72,7 +72,7 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 		warn(ignored, annotations.Paused, `want "true" or "false"`)
 	}
 	o.limit = 0
-	if a[annotations.Lowered] != "" { // an old controller removes only this reason
+	if a[annotations.Lowered] != "" { // after a rollback, an old controller removes only this reason
 		o.limit, _ = strconv.Atoi(a[annotations.PriorityLimit])
 	}
 	n, err := strconv.Atoi(cmp.Or(a[annotations.Priority], strconv.Itoa(cfg.Priority)))

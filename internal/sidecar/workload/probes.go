@@ -109,7 +109,8 @@ func (p *Probes) Report(r probe.Result) {
 	for i := range p.entries {
 		e := &p.entries[i]
 		named := r.Container == e.Container && r.Kind == e.Kind
-		// An older podlease exec names no probe. Its result counts for each one that the sidecar cannot run.
+		// The podlease exec of an older, pinned image names no probe. Its result counts for each one that
+		// the sidecar cannot run.
 		implied := r.Container == "" && e.check == nil
 		if named || implied {
 			p.record(e, r.Passed)
