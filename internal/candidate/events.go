@@ -280,6 +280,7 @@ func (m *StateMachine) Refusal(e Event) string {
 	restarting := m.settings.Restarts && m.phase == Closed && !o.shutdown
 	resting := o.rest != 0 || m.now < o.restUntil
 	resumable := o.paused || m.Ending().Deleted() || resting
+
 	switch {
 	case restarting && (e.Kind == Pause || e.Kind == Resume):
 		return "cannot store the order: this candidate restarts: try again"

@@ -28,6 +28,7 @@ func (c *Candidate) updateLeadership(at time.Time, remaining time.Duration) Lead
 		Draining: c.stateMachine.Draining(), Halted: c.stateMachine.Halted(),
 		Retired: c.stateMachine.Retired(), // a retired holder is still active
 	}
+
 	if remaining > 0 {
 		l.Term = c.lease.Term()
 		l.Holder = c.opt.Identity
@@ -45,6 +46,7 @@ func (c *Candidate) updateLeadership(at time.Time, remaining time.Duration) Lead
 	if c.stateMachine.Unstopped() { // the app may act until this process exits and restarts it
 		l.RestartIn = remaining
 	}
+
 	if l.Role != c.reported.Role {
 		c.since = l.AsOf
 		c.changes[l.Role]++

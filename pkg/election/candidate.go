@@ -201,10 +201,12 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 	if !timing.Priority(cfg.Priority).Valid() {
 		return nil, fmt.Errorf("election: Priority %d: want a number from %d to 0", cfg.Priority, LowestPriority)
 	}
+
 	cfg.Log = cfg.Log.WithValues("lock", cfg.Lock)
 	for _, warning := range timing.Priority(cfg.Priority).Warnings() {
 		logging.Warn(cfg.Log, "warning", "about", warning)
 	}
+
 	c := &Candidate{
 		cfg: cfg, locker: locker, contender: locker.NewContender(cfg.Lock), opt: locker.Options(),
 		wake: make(chan struct{}, 1), changed: make(chan struct{}),
@@ -212,6 +214,7 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 		watch: nodeWatch{opt: locker.Options(), lastLoop: locker.Now(), ineligible: map[string]bool{}},
 	}
 	c.opt.Identity = cmp.Or(cfg.Identity, c.opt.Identity)
+
 	c.stateMachine = candidate.New(candidate.Settings{
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout, Grace: cfg.GracePeriod, PreStop: cfg.PreStop,
 		TokenTimeout: 3 * c.opt.RenewInterval, Retry: c.tickInterval(), Forwards: cfg.Forwarder != nil,
@@ -240,19 +243,23 @@ func (c *Candidate) run(ctx context.Context) error {
 	detached, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer c.tasks.Wait()
 	defer cancel()
+
 	_ = c.observe() // before Start, because a candidate whose workload cannot act must not contend
 	c.step(c.startEvent())
+
 	var failure error
 	for {
 		if c.watchdog != nil {
 			c.watchdog.Reset(c.opt.TTL)
 		}
 		c.perform(detached)
+
 		err := c.observe()
 		if err != nil && failure == nil {
 			failure = err
 			c.step(candidate.Event{Kind: candidate.Shutdown})
 		}
+
 		wait, closed := c.untilNext()
 		if closed {
 			return cmp.Or(c.restart, failure)
@@ -324,18 +331,22 @@ func (c *Candidate) apply(e candidate.Event) Leadership {
 	if c.lease != nil {
 		remaining = c.lease.Remaining()
 	}
+
 	if c.stateMachine.Phase() != candidate.Stopping || e.Kind == candidate.Shutdown {
 		c.stopSince = at
 	}
+
 	c.seeActors(now)
 	c.effects = append(c.effects, c.stateMachine.Step(now, e)...)
 	if remaining == 0 && c.stateMachine.Holding() {
 		lost := candidate.Event{Kind: candidate.LeaseLost, Reason: fmt.Sprint(c.lease.Err()), Cause: c.causeOfLoss(now)}
 		c.effects = append(c.effects, c.stateMachine.Step(now, lost)...)
 	}
+
 	l := c.updateLeadership(at, remaining)
 	c.interruptWork(l)
 	c.reportChange(l)
+
 	if len(c.effects) > 0 {
 		// This comes last, because with one processor Go first runs the goroutine that was woken last.
 		// So the loop runs before the callers of Changed.

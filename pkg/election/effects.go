@@ -214,6 +214,7 @@ func (c *Candidate) renew(ctx context.Context, lease *redlock.Lease) {
 func (c *Candidate) observe() error {
 	nodes := c.contender.Nodes()
 	sinceQuorum := c.locker.SinceQuorum()
+
 	c.mu.Lock()
 	now := c.locker.Now()
 	e := candidate.Event{Kind: candidate.Observed}
@@ -233,11 +234,13 @@ func (c *Candidate) observe() error {
 			e.Workload.Reason = why
 		}
 	}
+
 	view := c.contender.View()
 	e.OtherHolder = view.Holder != ""
 	conflict := view.Obstacle == redlock.Conflict
 	newConflict := conflict && !c.conflict
 	c.conflict = conflict
+
 	wasActive := c.stateMachine.Phase() == candidate.Active
 	isActive := c.apply(e).Active()
 	failed := wasActive && !isActive && e.Workload.Reason != ""
@@ -245,6 +248,7 @@ func (c *Candidate) observe() error {
 	idle := c.stateMachine.Idle()
 	seenQuorum := c.watch.seenQuorum
 	c.mu.Unlock()
+
 	for _, e := range events {
 		c.event(e)
 	}
@@ -255,6 +259,7 @@ func (c *Candidate) observe() error {
 		logging.Warn(c.cfg.Log, "the candidate does not contend: its settings conflict with the holder's",
 			"reason", view.Reason)
 	}
+
 	forgetsHolder := view.Holder != "" && view.Remaining <= c.tickInterval()+c.opt.NodeTimeout
 	quorumUnknown := sinceQuorum < 0 || sinceQuorum >= c.opt.TTL
 	needsProbe := forgetsHolder || quorumUnknown
@@ -264,6 +269,7 @@ func (c *Candidate) observe() error {
 		c.probeAt = now + c.opt.RenewInterval
 		c.contender.Probe()
 	}
+
 	if seenQuorum || c.cfg.WaitForEligible {
 		return nil
 	}

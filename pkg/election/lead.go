@@ -29,6 +29,7 @@ func (c *Candidate) Lead(ctx context.Context, work func(context.Context, Leaders
 	}
 	defer c.locker.DelayClose()()
 	c.leads = true
+
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {
@@ -41,6 +42,7 @@ func (c *Candidate) Lead(ctx context.Context, work func(context.Context, Leaders
 			err = failure
 		}
 	}()
+
 	for ctx.Err() == nil {
 		changed := c.Changed()
 		again, err := c.workIfActive(ctx, work)

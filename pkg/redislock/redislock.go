@@ -70,6 +70,7 @@ func OpenNodes(configs []redisnode.Config, opt redlock.Options) (locker *redlock
 	if err != nil {
 		return nil, fmt.Errorf("redlock: %w", err)
 	}
+
 	nodes := make([]redlock.Node, len(configs))
 	var opened []*redisnode.Node
 	defer func() {
@@ -80,6 +81,7 @@ func OpenNodes(configs []redisnode.Config, opt redlock.Options) (locker *redlock
 			_ = node.Close() // it never fails
 		}
 	}()
+
 	for i, cfg := range configs {
 		cfg.NodeTimeout = cmp.Or(cfg.NodeTimeout, opt.NodeTimeout)
 		node, err := redisnode.New(cfg)
@@ -107,6 +109,7 @@ func withDefaults(opt redlock.Options) (redlock.Options, error) {
 			given[s] = *field
 		}
 	}
+
 	times := given.Times()
 	v := given.Check()
 	if times.StopBudget < 0 && os.Getenv(timing.UnsafeVariable) == "1" {
@@ -116,6 +119,7 @@ func withDefaults(opt redlock.Options) (redlock.Options, error) {
 		cause := v.Cause(given.Has)
 		return opt, fmt.Errorf("redislock: %s %v: want %s", cause.Field(), times.Of(cause), v.Want(timing.Setting.Field))
 	}
+
 	for s, field := range fields {
 		*field = times.Of(s)
 	}

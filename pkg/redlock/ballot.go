@@ -49,6 +49,7 @@ func (b *ballot) count(i int, sent, now time.Duration, r Reply) {
 	if b.dead {
 		return
 	}
+
 	v := &b.votes[i]
 	switch r.Outcome {
 	case Taken, Extended:
@@ -70,6 +71,7 @@ func (b *ballot) count(i int, sent, now time.Duration, r Reply) {
 		}
 	case Released, Gone:
 	}
+
 	// A void vote may have ended the lease, and the next reply must not bring it back.
 	b.updateHolding(now)
 }

@@ -58,6 +58,7 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 			return false
 		}
 	}
+
 	m.token = m.newToken()
 	m.attempt = attempt{
 		takesBegan: now, first: m.firstNode(now), releasedBy: m.standby.releasedBy, patient: true,
@@ -68,6 +69,7 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 	}
 	m.standby.forgetRelease()
 	m.become(stateContending, why)
+
 	if m.attempt.first == everyNode {
 		m.askAll(now)
 	} else {

@@ -23,9 +23,11 @@ func (l *Locker) Do(ctx context.Context, lock string, work func(context.Context,
 		return err
 	}
 	defer lease.releaseAtQuorum(context.WithoutCancel(ctx))
+
 	if ctx.Err() != nil {
 		return &WaitError{Lock: lock, Err: ctx.Err()}
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.ctx, func() { cancel(lease.interruption()) })()
@@ -37,6 +39,7 @@ func (l *Locker) Do(ctx context.Context, lock string, work func(context.Context,
 	if err != nil {
 		return fmt.Errorf("acquire lock %q: %w", lock, err)
 	}
+
 	err = work(ctx, lease)
 	if why := lease.interruption(); why != nil && !errors.Is(err, why) {
 		return errors.Join(why, err)

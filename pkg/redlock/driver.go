@@ -209,6 +209,7 @@ func (l *Locker) write(i int) {
 	if box.busy {
 		return
 	}
+
 	box.busy = true
 	for len(box.queue) > 0 || box.reconnect {
 		if box.reconnect {
@@ -218,6 +219,7 @@ func (l *Locker) write(i int) {
 			l.mu.Lock()
 			continue
 		}
+
 		next := box.queue[0]
 		box.queue = slices.Delete(box.queue, 0, 1)
 		l.mu.Unlock() // Send may call back at once, and the step needs the mutex
@@ -291,14 +293,17 @@ func (c *Contender) followNotices() {
 	if !c.wantsNotices() {
 		return
 	}
+
 	if c.unsubscribe != nil {
 		time.AfterFunc(unsubscribeDelay, c.unsubscribe)
 		c.unsubscribe = nil
 	}
+
 	c.channel = c.stateMachine.channel()
 	if c.channel == "" {
 		return
 	}
+
 	l := c.locker
 	channel := c.channel
 	var ctx context.Context

@@ -47,6 +47,7 @@ func (m *lockStateMachine) decideHolding(now time.Duration) bool {
 	r := &m.renewal
 	// Without this timer, the end of a lease whose nodes are silent would go unnoticed.
 	m.wakeAt(now, m.ballot.deadline()-m.ballot.stopBudget)
+
 	quorumRenewed := m.ballot.deadline() >= r.began+m.ballot.life
 	switch {
 	case !m.ballot.updateHolding(now):

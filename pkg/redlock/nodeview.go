@@ -149,6 +149,7 @@ func (m *lockStateMachine) onReply(now time.Duration, e event) {
 	} else {
 		m.servers.answered(i, m.keys.Fence, e.sent.at, now, e.reply)
 	}
+
 	owner := e.reply.Owner
 	ownToken := owner == m.token || m.nodes[i].releaseOf(owner) >= 0
 	if owner != "" && ownToken {
@@ -156,6 +157,7 @@ func (m *lockStateMachine) onReply(now time.Duration, e event) {
 		e.reply.Owner = ""
 		e.reply.PTTL = 0
 	}
+
 	switch e.sent.request.Op {
 	case OpRelease:
 		m.onReleaseReply(now, e)
@@ -169,6 +171,7 @@ func (m *lockStateMachine) onReply(now time.Duration, e event) {
 			m.onOldTakeReply(now, e)
 		}
 	}
+
 	m.updateNodeView(now, e)
 }
 
@@ -211,12 +214,14 @@ func (m *lockStateMachine) updateNodeView(now time.Duration, e event) {
 	if e.err != nil {
 		return // the last reply stays valid (rule 7)
 	}
+
 	if m.state == stateHolding {
 		m.checkSuspect(now, &e)
 	}
 	if h := m.secondHolder(); h != nil {
 		h.observe(now, i, r)
 	}
+
 	node.record = r.Record
 	if r.Owner != node.owner {
 		anotherHandOver := r.Owner != "" && node.owner != ""
@@ -227,6 +232,7 @@ func (m *lockStateMachine) updateNodeView(now time.Duration, e event) {
 		node.ownerSince = now
 		node.settingsConflict = m.servers.settingsConflict(r.Owner)
 	}
+
 	node.seen = true
 	node.askedAt = e.sent.at
 	node.inQuarantine = r.InQuarantine
@@ -241,6 +247,7 @@ func (m *lockStateMachine) updateNodeView(now time.Duration, e event) {
 		node.freeAt = now + r.PTTL + time.Millisecond // the key expires within a millisecond after its PTTL
 	}
 	node.expires = node.freeAt
+
 	// If a key with this candidate's identity expires, an earlier process of it has crashed. Another
 	// candidate should acquire the lease, because the cause of the crash may still exist. The delay
 	// ends with the key, so a live process with the same identity causes none.

@@ -114,6 +114,7 @@ func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 	if c == q.current && e.kind == eventRelease {
 		successor = q.onRelease(now, e.lease)
 	}
+
 	for i := range sends {
 		switch r := &sends[i].request; {
 		case q.withheld.from == c && e.kind == eventRelease:
@@ -123,6 +124,7 @@ func (q *queue) post(c *Contender, now time.Duration, e *event, sends []send) {
 		}
 	}
 	c.post(now, sends)
+
 	switch {
 	case successor != nil:
 		q.begin(successor)
@@ -209,20 +211,24 @@ func (q *queue) resume() {
 	q.current = nil
 	q.paused = false
 	q.resumes++
+
 	a := &q.locker.admission
 	if q.backlog != nil {
 		a.backlog.Remove(q.backlog)
 		q.backlog = nil
 	}
+
 	if a.full() && q.waiting.Len() > 0 {
 		q.backlog = a.backlog.PushBack(q)
 		q.announce()
 		return
 	}
+
 	if c := q.popNext(); c != nil {
 		q.begin(c)
 		return
 	}
+
 	q.announce()
 	if keep {
 		q.resumeAfter(streakLimit)

@@ -84,6 +84,7 @@ func (m *lockStateMachine) obstacle(now time.Duration, owner string) (Obstacle, 
 			left = max(left, node.freeAt-now)
 		}
 	}
+
 	q := Quorum(len(m.nodes))
 	n := len(m.nodes)
 	switch {

@@ -52,16 +52,19 @@ func (m *lockStateMachine) checkSuspect(now time.Duration, e *event) {
 	if r.Owner == "" {
 		return
 	}
+
 	other, ok := ParseToken(r.Owner)
 	if !ok {
 		return // another Redlock client may extend its keys without a quorum
 	}
+
 	// An earlier holder sent its last take before this term began, and an attempt is much shorter
 	// than a TTL. So for this long, a late request explains a renewal.
 	explained := max(other.TTL, m.servers.opt.TTL)
 	if r.Fence < m.ballot.proposal {
 		explained += explained / 2 // the other holder should end first, because storage rejects its fencing token
 	}
+
 	renewed := s.expiry.update(r, other.TTL)
 	afterLateRequests := s.askedAt >= s.since+explained
 	if renewed && afterLateRequests {
@@ -71,6 +74,7 @@ func (m *lockStateMachine) checkSuspect(now time.Duration, e *event) {
 	if s.renewals < provingRenewals {
 		return
 	}
+
 	m.servers.addSecondHolder(m.keys.Lock, r.Owner, other.TTL)
 	m.out.reconnect = true
 	m.endLease(now, fmt.Errorf("%w: %s keeps renewing its key on Redis node %s: "+

@@ -82,6 +82,7 @@ func (h *serverHistory) answer(sent, now, allowance time.Duration, r Reply) {
 	case r.ServerID != h.serverID:
 		h.since = now - r.KnownFor
 	}
+
 	h.noInfo = r.NoInfo
 	h.serverID = r.ServerID
 	h.latency = now - sent

@@ -227,6 +227,7 @@ func newLockStateMachine(s *servers, lock string, keys Keys) *lockStateMachine {
 func (m *lockStateMachine) step(now time.Duration, e event) output {
 	m.out = output{sends: m.out.sends[:0], rounds: m.out.rounds[:0], changes: m.out.changes[:0]}
 	m.random = e.random
+
 	switch e.kind {
 	case eventTick:
 	case eventReply:
@@ -236,6 +237,7 @@ func (m *lockStateMachine) step(now time.Duration, e event) output {
 	default:
 		m.onCommand(now, e)
 	}
+
 	if m.closing {
 		m.renewal.keeping = false
 	}
@@ -243,6 +245,7 @@ func (m *lockStateMachine) step(now time.Duration, e event) output {
 		m.wake = timing.Never // only the timers of the last decision count
 		again = m.decide(now)
 	}
+
 	if m.closing {
 		m.stopContending(now, causeLeft, fmt.Errorf("acquire lock %q: %w", m.lock, ErrClosed))
 	} else {

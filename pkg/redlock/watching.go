@@ -270,6 +270,7 @@ func (m *lockStateMachine) onReleased(now time.Duration, i, before int) {
 	if owner, _ := m.topOwner(); owner != "" {
 		s.releasedBy = owner
 	}
+
 	at := now
 	if before > 0 {
 		wait := time.Duration(min(before, 2*EnoughReceivers)) * time.Millisecond
@@ -280,6 +281,7 @@ func (m *lockStateMachine) onReleased(now time.Duration, i, before int) {
 		s.releasedAt = at
 		s.notifiedLate = before > 0
 	}
+
 	if node := &m.nodes[i]; !node.inQuarantine {
 		node.seen = true
 		node.owner = ""

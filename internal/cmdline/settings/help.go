@@ -54,6 +54,7 @@ func (f *Flags) writeHelp(w io.Writer, short bool) {
 		fmt.Fprintln(w)
 		rest = slices.DeleteFunc(rest, func(name string) bool { return slices.Contains(g.names, name) })
 	}
+
 	if f.Grouped() {
 		fmt.Fprintln(w, "Other flags:")
 	}
@@ -65,6 +66,7 @@ func (f *Flags) writeHelp(w io.Writer, short bool) {
 	if f.HasShortHelp() {
 		fmt.Fprintf(w, "  --%s\n        the same, with a description of every flag\n", HelpAllFlag)
 	}
+
 	fmt.Fprint(w, "\nA flag has priority over its environment variable. An empty variable counts as not set.\n")
 }
 

@@ -48,6 +48,7 @@ func (l *Lease) AddFlags(f *Flags) {
 	f.Enum(&l.IdleCounters, naming.KeepCounters, []string{naming.KeepCounters, naming.ExpireCounters}, Flag{
 		Name:  "idle-counters",
 		Usage: "whether the fencing counter of an idle lock expires; the same for all candidates of a lock"})
+
 	f.Duration(&l.TTL, timing.DefaultTTL, Flag{Name: "ttl", Usage: "how long a lease lasts without renewal",
 		Allowed: ttlAllowed})
 	f.Duration(&l.RenewInterval, 0, Flag{Name: "renew-interval", Usage: "how often the holder renews its lease",
@@ -117,10 +118,12 @@ func (l *Lease) completeTimes(f *Flags) error {
 			given[s] = *field
 		}
 	}
+
 	times := given.Times()
 	for s, field := range fields {
 		*field = times.Of(s)
 	}
+
 	v := given.Check()
 	l.Unsafe = l.StopBudget < 0 && f.Env(timing.UnsafeVariable) == "1"
 	if l.Unsafe {
@@ -129,6 +132,7 @@ func (l *Lease) completeTimes(f *Flags) error {
 	if v == nil {
 		return nil
 	}
+
 	cause := v.Cause(given.Has)
 	flag := func(s timing.Setting) string { return "--" + string(s) }
 	return f.Reject(string(cause), times.Of(cause).String(), v.Want(flag))

@@ -78,6 +78,7 @@ type app struct {
 func Run(ctx context.Context, opt *config.Options, version string, out *logging.Writer) error {
 	logger := opt.Logging.Logger(out)
 	out.ReportTo(logger)
+
 	metrics.Registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "podlease_log_lines_dropped_total",
 		Help: "Log lines that were dropped, because standard error was blocked or closed.",
@@ -87,18 +88,22 @@ func Run(ctx context.Context, opt *config.Options, version string, out *logging.
 		Help:        "Version and revision of the program; always 1.",
 		ConstLabels: prometheus.Labels{"version": version, "revision": build.Commit()},
 	}, func() float64 { return 1 }))
+
 	log.SetLogger(logger)
 	klog.SetLogger(logger)
 	redislog.Disable() // go-redis also returns its errors
+
 	a := &app{Options: opt, version: version, log: logger, scheme: newScheme()}
 	if err := a.connect(); err != nil {
 		return err
 	}
+
 	stopHealth, err := a.serveHealth(ctx)
 	if err != nil {
 		return err
 	}
 	defer stopHealth()
+
 	if err := a.waitForAPIServer(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -109,6 +114,7 @@ func Run(ctx context.Context, opt *config.Options, version string, out *logging.
 			return err
 		}
 	}
+
 	a.started.Store(true)
 	logger.Info("starting", "version", a.version, "quorums", len(opt.File.Quorums))
 	return a.run(ctx)
@@ -217,12 +223,14 @@ func (a *app) addControllers(t *term) error {
 	if err != nil {
 		return err
 	}
+
 	c := a.manager.GetClient()
 	role := a.File.RoleLabel
 	events := a.manager.GetEventRecorder(config.Program)
 	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, Machines: a.machines, RoleLabel: role,
 		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: namespaces.MayUse}, Events: events,
 		Log: a.log.WithName("roles")}
+
 	missing := &audits.MissingSidecars{Cached: c, Live: a.live, Events: events,
 		Log: a.log.WithName("missing-sidecars")}
 	missing.Register(t.metrics)
@@ -234,6 +242,7 @@ func (a *app) addControllers(t *term) error {
 	placement.Register(t.metrics)
 	standbys := &audits.Standbys{Cached: c, RoleLabel: role, Events: events, Log: a.log.WithName("standbys")}
 	t.runnables = append(t.runnables, missing, lists, placement, standbys)
+
 	for name, q := range namespaces.Quorums {
 		if q.Users != nil { // the chart deploys the quorum, and its StatefulSet has the name of its Secret
 			t.runnables = append(t.runnables, q.Users, &spread.Spreader{
@@ -242,6 +251,7 @@ func (a *app) addControllers(t *term) error {
 			})
 		}
 	}
+
 	if a.Heartbeats {
 		err = a.machines.SetupWithManager(t)
 	}

@@ -54,6 +54,7 @@ func (a *app) waitForAPIServer(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("create a client for the API server: %w", err)
 	}
+
 	var logged time.Time
 	for {
 		info, err := a.discover(server)
@@ -63,6 +64,7 @@ func (a *app) waitForAPIServer(ctx context.Context) error {
 			}
 			return nil
 		}
+
 		if time.Since(logged) > logAgainAfter {
 			a.log.Error(err, "waiting for the API server", "address", a.rest.Host)
 			logged = time.Now()

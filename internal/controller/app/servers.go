@@ -114,9 +114,11 @@ func (a *app) webhooks() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	silent := func(logr.Logger, *admission.Request) logr.Logger { return logr.Discard() } // the handlers log
 	check := conflicts.Checker{Cached: a.manager.GetCache(), Live: a.live}.Check
 	a.caches = append(a.caches, kindCache{a.manager.GetCache(), &corev1.Pod{}})
+
 	mux := http.NewServeMux()
 	mux.Handle(webhook.InjectPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Pods{
 		Settings: settings, Quorums: a.namespaces, Conflicts: check, Paused: a.pauses.Paused, Live: a.live,

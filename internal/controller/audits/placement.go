@@ -53,6 +53,7 @@ func (p *Placement) Start(ctx context.Context) error {
 func (p *Placement) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, placementBudget)
 	defer cancel()
+
 	selector, err := labels.Parse(placement.Selector)
 	if err != nil {
 		return err
@@ -62,6 +63,7 @@ func (p *Placement) check(ctx context.Context) error {
 	if err := p.Live.List(ctx, list, client.InNamespace(p.Namespace), selected); err != nil {
 		return fmt.Errorf("list the Redis Pods: %w", err)
 	}
+
 	var pods []placement.Pod
 	byName := map[string]*corev1.Pod{}
 	for i := range list.Items {
@@ -72,6 +74,7 @@ func (p *Placement) check(ctx context.Context) error {
 			byName[pod.Name] = pod
 		}
 	}
+
 	p.report(placement.Find(pods), byName)
 	p.reportStranded(list.Items)
 	return nil

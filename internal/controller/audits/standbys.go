@@ -38,12 +38,14 @@ func (s *Standbys) check(ctx context.Context) error {
 	if err := s.Cached.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 		return fmt.Errorf("list injected Pods: %w", err)
 	}
+
 	elections := map[podcache.Election][]*corev1.Pod{}
 	for i := range list.Items {
 		if e, ok := podcache.ElectionOf(&list.Items[i]); ok {
 			elections[e] = append(elections[e], &list.Items[i])
 		}
 	}
+
 	reported := map[types.UID]bool{}
 	for _, pods := range elections {
 		shared, found := podview.FindSharedMachine(pods, s.RoleLabel)

@@ -111,6 +111,7 @@ func (c *File) check() error {
 	if err := settings.CheckClusterName(c.ClusterName); err != nil && c.ClusterName != "" {
 		return fmt.Errorf("clusterName: %w", err)
 	}
+
 	for name, q := range c.Quorums {
 		if err := q.check(); err != nil {
 			return fmt.Errorf("quorums.%s.%w", name, err)
@@ -119,6 +120,7 @@ func (c *File) check() error {
 	if err := c.checkAnyUsable(); err != nil {
 		return err
 	}
+
 	_, err := c.Settings("", 0)
 	return err
 }
@@ -182,6 +184,7 @@ func (c *File) Settings(version string, kubernetesMinor int) (injection.Settings
 	if err != nil {
 		return injection.Settings{}, err
 	}
+
 	s := injection.Settings{
 		Installation: podsettings.Installation{
 			Defaults:             defaults,
@@ -198,11 +201,13 @@ func (c *File) Settings(version string, kubernetesMinor int) (injection.Settings
 		Quorums:         map[string]injection.QuorumSettings{},
 		Version:         version,
 	}
+
 	for name, q := range c.Quorums {
 		s.Quorums[name] = injection.QuorumSettings{
 			Nodes: q.Nodes, SameAs: q.SameAs, KeyPrefix: q.KeyPrefix, Username: q.Username, Unusable: c.Unusable(name),
 		}
 	}
+
 	if c.Sidecar.Quarantine == "" {
 		return s, nil
 	}

@@ -48,18 +48,21 @@ func NewOptions() (*Options, *settings.Flags) {
 		Usage: "the controller's own namespace"})
 	f.String(&o.Kubeconfig, "", settings.Flag{Name: "kubeconfig", Default: "in-cluster", Allowed: fileAllowed,
 		Usage: "kubeconfig file for a controller that runs outside the cluster"})
+
 	f.String(&o.WebhookListen, ":9443", settings.Flag{Name: "webhook-listen", Allowed: addressAllowed,
 		Usage: "HTTPS address of the webhooks"})
 	f.String(&o.HealthListen, ":8081", settings.Flag{Name: "health-listen", Allowed: addressAllowed,
 		Usage: "address of /livez and /readyz"})
 	f.String(&o.MetricsListen, ":8080", settings.Flag{Name: "metrics-listen", Allowed: addressAllowed,
 		Usage: "address of /metrics"})
+
 	f.Bool(&o.LeaderElection, true, settings.Flag{Name: "leader-election",
 		Usage: "run the controllers in only one replica; every replica serves the webhooks"})
 	f.Bool(&o.Heartbeats, true, settings.Flag{Name: "heartbeats",
 		Usage: "watch the Leases of kubelets, to notice a dead machine before Kubernetes does"})
 	f.Duration(&o.Drain, 10*time.Second, settings.Flag{Name: "drain", Allowed: "a duration from 0s to 5m",
 		Usage: "how long the webhooks keep answering after SIGTERM, because API servers still send requests"})
+
 	o.addLifetimes(f)
 	f.Duration(&o.ReadInterval, 10*time.Second, settings.Flag{Name: "certificate-interval",
 		Allowed: "a duration from 100ms to 1m", Usage: "how often to read the certificate's Secret"})

@@ -105,6 +105,7 @@ func decide(contenders []contender, mayUse func(namespace, quorum string) bool) 
 		}
 		return n >= 0
 	}
+
 	slices.SortFunc(contenders, bySeniority)
 	for _, c := range contenders {
 		alike := func(k contender) bool {
@@ -115,6 +116,7 @@ func decide(contenders []contender, mayUse func(namespace, quorum string) bool) 
 			kept = append(kept, c)
 		}
 	}
+
 	for _, c := range contenders {
 		if rivals[c.Pod] == nil {
 			recordRival(c)

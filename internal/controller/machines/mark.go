@@ -22,10 +22,12 @@ const readTimeout = 5 * time.Second
 func (c *Controller) markIfSafe(ctx context.Context, cached *corev1.Pod) error {
 	reading, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
+
 	services := &corev1.ServiceList{}
 	if err := c.Live.List(reading, services, client.InNamespace(cached.Namespace)); err != nil {
 		return fmt.Errorf("list the Services of namespace %s: %w", cached.Namespace, err)
 	}
+
 	witnesses, err := c.witnesses(reading, cached)
 	if err != nil {
 		return err
@@ -33,10 +35,12 @@ func (c *Controller) markIfSafe(ctx context.Context, cached *corev1.Pod) error {
 	if witnesses, err = c.read(reading, witnesses...); err != nil {
 		return err
 	}
+
 	pods, err := c.read(reading, cached)
 	if len(pods) == 0 {
 		return err
 	}
+
 	if v := c.decide(pods[0], witnesses, services.Items); v != mark {
 		c.Log.V(1).Info("a Pod of a silent machine stays as it is", "namespace", cached.Namespace, "pod", cached.Name,
 			"why", v)
@@ -63,6 +67,7 @@ func (c *Controller) read(ctx context.Context, cached ...*corev1.Pod) (out []*co
 func (c *Controller) markNotReady(ctx context.Context, pod *corev1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, timing.LongestWrite)
 	defer cancel()
+
 	node := pod.Spec.NodeName
 	message := fmt.Sprintf("podlease takes the Pod out of its Services, because machine %s has missed a heartbeat "+
 		"and does not answer: check that machine", node)
@@ -75,6 +80,7 @@ func (c *Controller) markNotReady(ctx context.Context, pod *corev1.Pod) error {
 			ready.Message = message
 		}
 	}
+
 	err := c.Live.Status().Patch(ctx, pod, patch)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the next check decides again
@@ -82,6 +88,7 @@ func (c *Controller) markNotReady(ctx context.Context, pod *corev1.Pod) error {
 	if err != nil {
 		return fmt.Errorf("mark Pod %s/%s as not Ready: %w", pod.Namespace, pod.Name, err)
 	}
+
 	c.leases.noteMark(node, pod.UID)
 	c.Log.Info("pod marked as not ready", "namespace", pod.Namespace, "pod", pod.Name, "node", node)
 	c.Events.Eventf(pod, nil, corev1.EventTypeWarning, "MachineSilent", "MarkNotReady", "%s", message)

@@ -51,12 +51,14 @@ func NewNode(address string) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("redis node %s: %w", address, err)
 	}
+
 	n := &Node{Address: address}
 	n.login.Store(&login{})
 	if options.TLSConfig != nil {
 		options.Dialer = n.dialTLS(options.TLSConfig)
 	}
 	options.CredentialsProvider = func() (user, password string) { return Controller, n.login.Load().password }
+
 	options.Protocol = 2
 	options.DisableIdentity = true
 	options.PoolSize = 1
@@ -68,6 +70,7 @@ func NewNode(address string) (*Node, error) {
 	options.WriteTimeout = callTimeout
 	options.ContextTimeoutEnabled = true
 	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+
 	n.client = redis.NewClient(options)
 	return n, nil
 }

@@ -36,6 +36,7 @@ func appOf(pod *corev1.Pod) (a appState) {
 			a.verdictAfter = podview.ReadinessOf(c).Lag() + timing.StatusDelay
 		}
 	}
+
 	for _, s := range pod.Status.ContainerStatuses {
 		if s.Name != a.name {
 			continue

@@ -108,16 +108,19 @@ func (c *Controller) reconcile(ctx context.Context, l lock) (ctrl.Result, error)
 		c.memories.Delete(l)
 		return ctrl.Result{}, nil
 	}
+
 	rivals, err := c.Arbiter.Decide(ctx, pods)
 	if err != nil {
 		return ctrl.Result{}, err
 	}
+
 	stored, _ := c.memories.LoadOrStore(l, &memory{deliveries{}, map[election]term{}})
 	m, _ := stored.(*memory)
 	var next plan
 	if len(rivals) > 0 {
 		next.requeue(recheckConflict)
 	}
+
 	for e, pods := range byElection(pods) {
 		s, incomplete := c.observe(ctx, e, pods, m)
 		s.rivals = rivals
@@ -125,6 +128,7 @@ func (c *Controller) reconcile(ctx context.Context, l lock) (ctrl.Result, error)
 		writeErr := c.write(ctx, s, func(cleared term) { m.lastCleared[e] = cleared })
 		err = errors.Join(err, incomplete, writeErr)
 	}
+
 	if err != nil {
 		return ctrl.Result{}, err
 	}
@@ -151,12 +155,14 @@ func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod
 	if e.Lock == "" {
 		return s, nil
 	}
+
 	s.stale = stale(pods, c.RoleLabel, m.lastCleared[e])
 	paused, err := c.Pauses.Paused(ctx, e.Namespace, e.Lock)
 	if err != nil {
 		return s, err
 	}
 	s.lockPaused = &paused
+
 	newest, err := c.newestRevisions(ctx, pods)
 	if err != nil {
 		return s, err
@@ -166,6 +172,7 @@ func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod
 	for _, pod := range pods {
 		f.machines[pod.UID] = c.Machines.Of(pod)
 	}
+
 	s.plan = makePlan(f)
 	m.deliveries.holdBack(e, pods, &s.plan, s.now)
 	s.planned = true
@@ -188,6 +195,7 @@ func (c *Controller) write(ctx context.Context, s situation, onCleared func(term
 			errs = append(errs, ignoreOutdated(err))
 			continue
 		}
+
 		for _, e := range ch.events {
 			c.Events.Eventf(w.pod, nil, e.kind, e.reason, e.action, "%s", e.text)
 		}

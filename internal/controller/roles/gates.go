@@ -33,12 +33,14 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 		p.setGate(c, true, state, time.Time{})
 		return
 	}
+
 	p.rememberExcuse(c)
 	since := p.passingSince(c)
 	remembered := since
 	if !c.active || c.app.running.IsZero() { // the kubelet may yet report how the command has ended
 		remembered = c.gate.LastProbeTime.Time
 	}
+
 	fallsBack := state == commandFailed && len(u.fallbacks) > 0
 	switch failed := p.failureOf(u, c); {
 	case isProof(state):

@@ -34,16 +34,19 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 			byWorkload[workloadOf(pod)] = append(byWorkload[workloadOf(pod)], pod)
 		}
 	}
+
 	newest := map[string]revision{}
 	for workload, pods := range byWorkload {
 		dependsOnRole := slices.ContainsFunc(pods, podview.ReadyWhenActive) || slices.ContainsFunc(pods, waitsForCommand)
 		if !dependsOnRole {
 			continue
 		}
+
 		revisions := map[string]bool{}
 		for _, pod := range pods {
 			revisions[podview.Revision(pod)] = true
 		}
+
 		found := revision{name: podview.Revision(pods[0])}
 		var err error
 		if len(revisions) > 1 {
@@ -64,6 +67,7 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	newest := revision{}
 	highest := int64(-1)
 	read := map[string]bool{}
@@ -73,6 +77,7 @@ func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev
 			continue
 		}
 		read[o.Name] = true
+
 		key := types.NamespacedName{Namespace: namespace, Name: o.Name}
 		switch o.Kind {
 		case "StatefulSet":
@@ -80,6 +85,7 @@ func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev
 		case "DaemonSet":
 			return c.latestGeneration(ctx, key, pods)
 		}
+
 		set := &appsv1.ReplicaSet{}
 		if err := client.IgnoreNotFound(c.Live.Get(ctx, key, set)); err != nil {
 			return revision{}, fmt.Errorf("read ReplicaSet %s: %w", key, err)

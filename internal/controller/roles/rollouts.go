@@ -45,12 +45,14 @@ func (p *planner) updateOf(workload string, newest revision) update {
 			u.old = append(u.old, c)
 		}
 	}
+
 	for _, c := range slices.DeleteFunc(slices.Clone(u.current), candidate.gone) {
 		u.interruptions += len(c.trial.Interruptions)
 	}
 	if slices.ContainsFunc(slices.Concat(u.old, u.current), func(c candidate) bool { return c.trial.Repeated == u.name }) {
 		u.secondTrials = 1
 	}
+
 	u.fallbacks = filter(u.old, func(c candidate) bool { return c.trusted() && c.contends() && !c.app.running.IsZero() })
 	return u
 }
@@ -60,6 +62,7 @@ func (p *planner) updateOf(workload string, newest revision) update {
 func (p *planner) planUpdate(u update) {
 	state := p.revisionState(u)
 	p.recordTrial(u, state)
+
 	for _, c := range u.old {
 		p.gateOld(c)
 	}
@@ -68,6 +71,7 @@ func (p *planner) planUpdate(u update) {
 		p.gateCurrent(u, c, state)
 		mustMove = mustMove || podview.ReadyWhenActive(c.Pod)
 	}
+
 	if c, lost := u.lostTrial(); lost && state == commandNotTried {
 		mustMove = false
 		recorded := p.recordInterruption(u, c, termEnded)
@@ -75,6 +79,7 @@ func (p *planner) planUpdate(u update) {
 			p.resetGates(u)
 		}
 	}
+
 	switch target := p.target(u, state); {
 	case len(u.old) == 0:
 	case state == commandFailed:
@@ -94,6 +99,7 @@ func (p *planner) planUpdate(u update) {
 			p.handOver(u, *target)
 		}
 	}
+
 	if len(u.fallbacks) > 0 {
 		untrusted := filter(u.old, func(c candidate) bool { return !c.trusted() })
 		p.lowerAll(untrusted, commandFailed)

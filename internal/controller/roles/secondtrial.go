@@ -33,12 +33,14 @@ func (p *planner) planSecondTrial(u update) {
 	if n < 0 || !oldWorks || !u.mayRepeat() {
 		return
 	}
+
 	chosen := u.current[n]
 	due := p.lastedElseRequeue(chosen.trial.RepeatAt, 0)
 	readyAgain := chosen.app.ended != nil && chosen.app.ready
 	if !due || !readyAgain {
 		return
 	}
+
 	// Other new Pods may have acquired the lease before an old one did, and have exited too. They come
 	// first, because a patch can fail, and the chosen Pod's patch uses up the second trial.
 	for _, c := range u.current {
@@ -47,6 +49,7 @@ func (p *planner) planSecondTrial(u update) {
 			return
 		}
 	}
+
 	p.editTrial(chosen, func(r *trialRecord) {
 		r.Excused = endTime(chosen.app.ended)
 		r.Repeated = u.name

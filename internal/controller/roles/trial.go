@@ -33,10 +33,12 @@ func (p *planner) revisionState(u update) string {
 			proof = c.gate.Reason
 		}
 	}
+
 	proofIsFinal := proof != "" && len(u.fallbacks) == 0 // no old Pod could take over after a failure
 	if len(gated) == 0 || proofIsFinal {
 		return proof
 	}
+
 	gated = slices.DeleteFunc(gated, candidate.gone) // a deletion ends the command, whether it works or not
 	failed := slices.ContainsFunc(gated, func(c candidate) bool { return p.failureOf(u, c).reason != "" })
 	switch {

@@ -51,6 +51,7 @@ func (s situation) writes() []write {
 	if s.planned {
 		priorities = priorityChanges(s.pods, s.plan.lower, s.plan.floor)
 	}
+
 	var standbys, active []write
 	for _, pod := range s.pods {
 		w := write{pod: pod, change: change{annotations: map[string]any{}}, ending: change{annotations: map[string]any{}}}
@@ -66,6 +67,7 @@ func (s situation) writes() []write {
 		if slices.Contains(s.stale, pod) {
 			s.clearRole(&w)
 		}
+
 		if pod.Labels[s.roleLabel] == annotations.RoleActive {
 			active = append(active, w)
 			continue
@@ -84,17 +86,20 @@ func (s situation) addPlan(w *write) {
 	if slices.Contains(s.plan.uncordoned, pod.UID) {
 		w.annotations[annotations.StepDown] = nil
 	}
+
 	// Each plan names the failure again, but it gets only one event.
 	reasonChanges := w.condition != nil && w.condition.Reason != commandCondition(pod).Reason
 	if text := s.plan.failures[pod.UID]; text != "" && reasonChanges {
 		w.addEvent(corev1.EventTypeWarning, "CommandFailed", "HandOver", text)
 	}
+
 	if record, changes := s.plan.trials[pod.UID]; changes {
 		maps.Copy(w.annotations, difference(pod.Annotations, map[string]string{annotations.Trial: record.String()}))
 	}
 	if text := s.plan.interrupted[pod.UID]; text != "" {
 		w.addEvent(corev1.EventTypeWarning, "TrialInterrupted", "HandOver", text)
 	}
+
 	if m := s.plan.move; m != nil && m.from.UID == pod.UID {
 		kind := corev1.EventTypeWarning
 		if m.cause.planned() {
@@ -126,8 +131,10 @@ func (s situation) addPauses(w *write) {
 	case nodelist.MayHold(pod, s.now): // the arbiter ignores the others, whose sidecars may yet run
 		reasons.Conflict = ""
 	}
+
 	first := reasons.Annotations()
 	maps.Copy(w.annotations, difference(pod.Annotations, first))
+
 	if s.lockPaused == nil {
 		return
 	}

@@ -71,15 +71,18 @@ func (s *Spreader) check(ctx context.Context) (err error) {
 	if q.pods, err = s.podsOf(ctx, q.set); err != nil {
 		return err
 	}
+
 	crowded := q.crowded()
 	// A Pod that waits for a machine is not crowded, but may still land beside another one.
 	placementImproved := q.scheduled() && len(crowded) < s.failed.crowded
 	if placementImproved {
 		s.failed = attempts{}
 	}
+
 	if len(crowded) == 0 || !q.settled() || s.failed.pauses(time.Now()) {
 		return nil
 	}
+
 	pod := crowded[0]
 	if q.usable, err = s.usableMachines(ctx, &corev1.Pod{Spec: q.set.Spec.Template.Spec}); err != nil {
 		return err
@@ -88,12 +91,14 @@ func (s *Spreader) check(ctx context.Context) (err error) {
 	if len(targets) == 0 {
 		return err
 	}
+
 	if safe, err := s.mayReturn(ctx, q.usable[pod.Spec.NodeName], pod); !safe {
 		return err
 	}
 	if safe, err := s.toleratesRestart(ctx, q); !safe {
 		return err
 	}
+
 	evicted, err := s.evict(ctx, pod, targets[0])
 	if evicted { // it counts as failed until a later check sees a better placement
 		s.failed = s.failed.with(len(crowded), targets, time.Now())

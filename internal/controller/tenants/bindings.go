@@ -29,6 +29,7 @@ func (n *Namespaces) bind(ctx context.Context, namespace, role string, pods []in
 	for _, p := range pods {
 		byAccount[p.Spec.ServiceAccountName] = append(byAccount[p.Spec.ServiceAccountName], p)
 	}
+
 	binding := &rbacv1.RoleBinding{}
 	key := types.NamespacedName{Namespace: namespace, Name: role}
 	err := n.Bindings[role].Get(ctx, key, binding)
@@ -36,17 +37,20 @@ func (n *Namespaces) bind(ctx context.Context, namespace, role string, pods []in
 	if err != nil && !apierrors.IsNotFound(err) {
 		return 0, fmt.Errorf("read RoleBinding %s: %w", key, err)
 	}
+
 	var lacking []string
 	for _, account := range slices.Sorted(maps.Keys(byAccount)) {
 		if !exists || !grants(binding, namespace, account) {
 			lacking = append(lacking, account)
 		}
 	}
+
 	otherRole := exists && (binding.RoleRef.Kind != "ClusterRole" || binding.RoleRef.Name != role)
 	if n.ManageRBAC && !otherRole {
 		wait, err := n.writeBinding(ctx, key, binding, byAccount, lacking)
 		return n.reportRefusal(pods, wait, err)
 	}
+
 	// The controller may not write this binding, so a user must correct it.
 	for _, account := range lacking {
 		missing := missingBinding(key, account, exists)
@@ -80,10 +84,12 @@ func (n *Namespaces) writeBinding(ctx context.Context, key types.NamespacedName,
 	if len(lacking) == 0 && len(needed) == len(binding.Subjects) {
 		return wait, nil
 	}
+
 	for _, account := range lacking {
 		needed = append(needed, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: key.Namespace, Name: account})
 	}
 	binding.Subjects = needed
+
 	var err error
 	switch {
 	case len(needed) == 0:
@@ -99,6 +105,7 @@ func (n *Namespaces) writeBinding(ctx context.Context, key types.NamespacedName,
 	if err != nil {
 		return wait, fmt.Errorf("write the ServiceAccounts of RoleBinding %s: %w", key, err)
 	}
+
 	n.Log.Info("rights changed", "roleBinding", key, "added", lacking, "serviceAccounts", len(needed))
 	return wait, nil
 }

@@ -112,6 +112,7 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 	if len(pods) == 0 {
 		return n.removeSecret(ctx, namespace, quorum)
 	}
+
 	allowed, err := n.MayUse(ctx, namespace, quorum)
 	if err != nil {
 		return 0, err
@@ -124,6 +125,7 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 		})
 		return n.removeSecret(ctx, namespace, quorum)
 	}
+
 	n.grace.used(copyKey(namespace, quorum).String())
 	createdByUser := q.Users == nil && q.Sources == nil
 	if createdByUser {
@@ -131,6 +133,7 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 	} else {
 		err = n.writeSecret(ctx, namespace, quorum)
 	}
+
 	if missing, ok := errors.AsType[*MissingError](err); ok {
 		n.report(pods, missing)
 		return 0, nil
@@ -159,6 +162,7 @@ func (n *Namespaces) writeSecret(ctx context.Context, namespace, quorum string) 
 	if err != nil || data == nil {
 		return err
 	}
+
 	current := &corev1.Secret{}
 	err = q.Copies.Get(ctx, key, current)
 	exists := err == nil
@@ -173,6 +177,7 @@ func (n *Namespaces) writeSecret(ctx context.Context, namespace, quorum string) 
 			Remedy: "a Secret that podlease did not create has this name: delete that Secret",
 		}
 	}
+
 	secret := &corev1.Secret{Data: data, Type: corev1.SecretTypeOpaque, ObjectMeta: metav1.ObjectMeta{
 		Namespace: key.Namespace, Name: key.Name, ResourceVersion: current.ResourceVersion, Labels: OwnLabels(),
 	}}
@@ -184,6 +189,7 @@ func (n *Namespaces) writeSecret(ctx context.Context, namespace, quorum string) 
 	if err != nil {
 		return fmt.Errorf("write the credentials of quorum %q to Secret %s: %w", quorum, key, err)
 	}
+
 	n.Log.Info("credentials written", "quorum", quorum, "secret", key)
 	return nil
 }
@@ -198,6 +204,7 @@ func (n *Namespaces) removeSecret(ctx context.Context, namespace, quorum string)
 	if client.IgnoreNotFound(err) != nil {
 		return 0, fmt.Errorf("read Secret %s: %w", key, err)
 	}
+
 	hasOwnSecret := err == nil && current.Labels[managedBy] == managedByValue
 	hasCredentials := hasOwnSecret || (q.Users != nil && q.Users.Has(namespace))
 	if !hasCredentials {
@@ -207,6 +214,7 @@ func (n *Namespaces) removeSecret(ctx context.Context, namespace, quorum string)
 	if wait := n.grace.unused(key.String()); wait > 0 {
 		return wait, nil
 	}
+
 	if hasOwnSecret {
 		err := n.Client.Delete(ctx, current,
 			client.Preconditions{UID: &current.UID, ResourceVersion: &current.ResourceVersion})
@@ -217,6 +225,7 @@ func (n *Namespaces) removeSecret(ctx context.Context, namespace, quorum string)
 	if q.Users != nil {
 		q.Users.Remove(namespace)
 	}
+
 	n.Log.Info("credentials removed", "quorum", quorum, "secret", key)
 	return 0, nil
 }

@@ -90,10 +90,12 @@ func (n *Namespaces) SetupWithManager(mgr ctrl.Manager, period time.Duration) er
 	itself := handler.TypedEnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []string {
 		return []string{o.GetName()}
 	})
+
 	b := builder.TypedControllerManagedBy[string](mgr).Named("namespaces").
 		WithOptions(controller.TypedOptions[string]{MaxConcurrentReconciles: parallelNamespaces}).
 		Watches(&corev1.Pod{}, ofObject, builder.WithPredicates(createdOrDeleted)).
 		Watches(&corev1.Namespace{}, itself, builder.WithPredicates(predicate.LabelChangedPredicate{}))
+
 	for _, c := range n.Bindings {
 		b = b.WatchesRawSource(source.TypedKind(c, client.Object(&rbacv1.RoleBinding{}), ofObject))
 	}
@@ -112,6 +114,7 @@ func (n *Namespaces) SetupWithManager(mgr ctrl.Manager, period time.Duration) er
 				})))
 		}
 	}
+
 	return b.Complete(reconcile.TypedFunc[string](n.reconcile))
 }
 
@@ -191,6 +194,7 @@ func (n *Namespaces) reconcile(ctx context.Context, namespace string) (ctrl.Resu
 	if err != nil {
 		return ctrl.Result{}, err
 	}
+
 	var withLeaseTokens []injectedPod
 	byQuorum := map[string][]injectedPod{}
 	for _, p := range pods {
@@ -199,6 +203,7 @@ func (n *Namespaces) reconcile(ctx context.Context, namespace string) (ctrl.Resu
 			withLeaseTokens = append(withLeaseTokens, p)
 		}
 	}
+
 	var errs []error
 	var requeueAfter time.Duration
 	collect := func(wait time.Duration, err error) {
@@ -212,6 +217,7 @@ func (n *Namespaces) reconcile(ctx context.Context, namespace string) (ctrl.Resu
 		errs = append(errs, err)
 		requeueAfter = soonest(requeueAfter, wait)
 	}
+
 	for quorum := range n.Quorums { // first, because Pods cannot start without the Secret
 		collect(n.provideSecret(ctx, namespace, quorum, byQuorum[quorum]))
 	}

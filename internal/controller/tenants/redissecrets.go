@@ -75,6 +75,7 @@ func (u *RedisUsers) readKeys(ctx context.Context) (quorumKeys, error) {
 	if err := client.IgnoreNotFound(u.Client.Get(ctx, u.Secret, secret)); err != nil {
 		return quorumKeys{}, fmt.Errorf("read Secret %s: %w", u.Secret, err)
 	}
+
 	keys := quorumKeys{u.rotate(secret.Data[presentKey], secret.Data[previousKey]), secret.Data[authorities]}
 	if u.Authorities != nil {
 		var err error
@@ -82,6 +83,7 @@ func (u *RedisUsers) readKeys(ctx context.Context) (quorumKeys, error) {
 			return quorumKeys{}, fmt.Errorf("issue the certificate of the redis nodes: %w", err)
 		}
 	}
+
 	data := keys.credentials(redisusers.Operator)
 	data[presentKey] = keys.Present
 	if len(keys.Previous) > 0 {
@@ -90,6 +92,7 @@ func (u *RedisUsers) readKeys(ctx context.Context) (quorumKeys, error) {
 	if maps.EqualFunc(data, secret.Data, bytes.Equal) {
 		return keys, nil
 	}
+
 	if _, err := u.write(ctx, u.Secret, secret.ResourceVersion, data); err != nil {
 		return quorumKeys{}, err
 	}

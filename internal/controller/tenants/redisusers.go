@@ -190,6 +190,7 @@ func pause(ctx context.Context, wake <-chan struct{}, limit time.Duration) {
 func (u *RedisUsers) update(ctx context.Context) (size int, err error) {
 	limited, cancel := context.WithTimeout(ctx, usersBudget)
 	defer cancel()
+
 	if err := u.load(limited); err != nil {
 		return 0, err
 	}
@@ -197,6 +198,7 @@ func (u *RedisUsers) update(ctx context.Context) (size int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	given := u.choose()
 	var namespaces []string
 	for namespace, fits := range given {
@@ -205,12 +207,14 @@ func (u *RedisUsers) update(ctx context.Context) (size int, err error) {
 		}
 	}
 	users := u.Locks.Users(keys.Keys, namespaces)
+
 	if size, err = u.writeFile(limited, users); err != nil {
 		return 0, err
 	}
 	if err := u.writeToNodes(limited, keys, users); err != nil {
 		return size, err
 	}
+
 	u.publish(ctx, keys, given)
 	return size, nil
 }
@@ -253,12 +257,14 @@ func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users re
 		})
 	}
 	calls.Wait()
+
 	u.mu.Lock()
 	u.answered = time.Now()
 	if errors.Join(errs...) != nil {
 		u.answered = time.Time{}
 	}
 	u.mu.Unlock()
+
 	accepted := false
 	var refusals []error
 	for i, err := range errs {
@@ -268,6 +274,7 @@ func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users re
 		}
 		u.logChange(u.Nodes[i].Address, err)
 	}
+
 	if accepted || len(refusals) == 0 {
 		return nil
 	}
@@ -300,6 +307,7 @@ func (u *RedisUsers) publish(ctx context.Context, keys quorumKeys, given map[str
 			u.rotatedAt = time.Now()
 		}
 	}
+
 	var changed []string
 	for namespace, fits := range given {
 		had, decided := before[namespace]
@@ -307,9 +315,11 @@ func (u *RedisUsers) publish(ctx context.Context, keys quorumKeys, given map[str
 			changed = append(changed, namespace)
 		}
 	}
+
 	u.given = given // from here on, Remove changes given too
 	u.keys = keys
 	u.mu.Unlock()
+
 	for _, namespace := range changed {
 		select {
 		case u.changed <- event.TypedGenericEvent[string]{Object: namespace}:

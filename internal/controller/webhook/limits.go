@@ -61,6 +61,7 @@ func limited(next http.Handler, transfer time.Duration) http.Handler {
 func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
+
 	review, places, err := l.admit(ctx, w, r.Body)
 	free := sync.OnceFunc(func() {
 		if places != nil {
@@ -68,6 +69,7 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	})
 	defer free()
+
 	switch {
 	case errors.Is(err, errBusy):
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -80,6 +82,7 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r.Body = io.NopCloser(bytes.NewReader(review))
 		answer := &reply{ResponseWriter: w, status: http.StatusOK}
 		l.next.ServeHTTP(answer, r)
+
 		switch small := answer.body.Len() <= smallReply; {
 		case small:
 			free() // a client that reads slowly must not delay others
@@ -120,6 +123,7 @@ func (l *limiter) admit(
 		places, err = acquirePlace(ctx, l.small)
 		return review, places, err
 	}
+
 	if !errors.Is(err, errTooLarge) {
 		return nil, nil, err
 	}
@@ -129,6 +133,7 @@ func (l *limiter) admit(
 	if len(review) <= smallReview { // the review is complete, so a deadline could only cancel the request
 		return review, places, inspect(review, largeValues)
 	}
+
 	connection := http.NewResponseController(w)
 	_ = connection.SetReadDeadline(time.Now().Add(l.transfer)) // tests without a connection return an error
 	review, err = readAtMost(body, review, largeReview)

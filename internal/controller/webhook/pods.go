@@ -89,6 +89,7 @@ func (p *Pods) answer(ctx context.Context, req admission.Request) (admission.Res
 	if err := json.Unmarshal(req.Object.Raw, pod); err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: read the Pod: %w", err)), ResultError
 	}
+
 	log := p.Log.WithValues("namespace", req.Namespace, "pod", podview.NameOf(pod), "uid", req.UID)
 	result, err := p.inject(ctx, req, pod)
 	switch {
@@ -101,10 +102,12 @@ func (p *Pods) answer(ctx context.Context, req admission.Request) (admission.Res
 	case result.Pod == nil:
 		return admission.Allowed("").WithWarnings(result.Warnings...), ResultIgnored
 	}
+
 	response, err := patch(pod, result.Pod)
 	if err != nil {
 		return admission.Errored(http.StatusInternalServerError, fmt.Errorf("podlease: %w", err)), ResultError
 	}
+
 	if len(result.Warnings) > 0 { // the creator of a Pod is often a program that does not show them
 		logging.Warn(log, "pod injected with warnings", "warnings", result.Warnings)
 	}
@@ -125,10 +128,12 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 	if wantsSidecar(pod) {
 		request.LimitRanges = p.limitRanges(ctx, req.Namespace)
 	}
+
 	result := injection.Inject(pod, p.withReplicaSet(ctx, request, pod), settings)
 	if result.Pod == nil {
 		return result, nil
 	}
+
 	stored := *result.Pod
 	stored.Namespace = req.Namespace // the Pod's own field may be empty
 	switch refusal, err := p.Conflicts(ctx, &stored); {
@@ -137,6 +142,7 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 	case refusal != "":
 		return injection.Result{Warnings: result.Warnings, Refusal: errors.New("podlease: " + refusal)}, nil
 	}
+
 	paused, err := p.Paused(ctx, req.Namespace, result.Lock)
 	if paused {
 		maps.Copy(result.Pod.Annotations, pauses.Annotations())

@@ -41,6 +41,7 @@ var _ admission.Handler = (*Workloads)(nil)
 func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission.Response {
 	ctx, cancel := context.WithTimeout(ctx, callBudget)
 	defer cancel()
+
 	if newWorkload(req.Kind.Kind) == nil {
 		return admission.Allowed("")
 	}
@@ -48,6 +49,7 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	if err != nil {
 		return admission.Errored(http.StatusBadRequest, fmt.Errorf("podlease: %w", err))
 	}
+
 	write.Pods = w.pods(ctx, write)
 	now := w.review(ctx, write)
 	stored := sync.OnceValue(func() []advice.Finding {
@@ -56,6 +58,7 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	isNew := func(f advice.Finding) bool {
 		return req.Operation != admissionv1.Update || !slices.Contains(stored(), f)
 	}
+
 	response := admission.Allowed("")
 	var warnings []string
 	for _, f := range now.Findings {

@@ -85,6 +85,7 @@ type Options struct {
 // AddFlags adds the flags to f.
 func (o *Options) AddFlags(f *settings.Flags) {
 	f.EndAtArgument() // the flags after it belong to the command
+
 	f.String(&o.Sidecar, "", settings.Flag{
 		Name: "sidecar", Usage: "follow the sidecar at this address", Allowed: sidecarAllowed,
 	})
@@ -92,6 +93,7 @@ func (o *Options) AddFlags(f *settings.Flags) {
 		Name: "sidecar-control", Usage: "the address of the sidecar's control endpoints",
 		Default: "the address of --sidecar with the next port", Allowed: controlAllowed,
 	})
+
 	f.String(&o.waitText, waitForever, settings.Flag{
 		Name: "wait", Allowed: waitAllowed,
 		Usage: "how long to wait for the lease, at the start and after each loss; " +
@@ -101,6 +103,7 @@ func (o *Options) AddFlags(f *settings.Flags) {
 		Name: "on-loss", Usage: "after a loss, and when the command has stopped: " +
 			"wait for the lease and run the command again, or exit with code 42",
 	})
+
 	f.String(&o.stopSignalText, "TERM", settings.Flag{
 		Name: "stop-signal", Usage: "the signal that asks the command to exit at the end of a term", Allowed: signals.Allowed,
 	})

@@ -54,6 +54,7 @@ func (o *ProbeOptions) AddFlags(f *settings.Flags) {
 	f.Duration(&o.grace, 0, settings.Flag{
 		Name: "grace", Usage: "how long after the command's start the probe succeeds without a check", Allowed: graceAllowed,
 	})
+
 	f.String(&o.reportTo, "", settings.Flag{
 		Name: "report-to", Allowed: controlAllowed,
 		Usage: "the sidecar's control address, which gets the result of a readiness probe: a probe without --grace",
@@ -63,6 +64,7 @@ func (o *ProbeOptions) AddFlags(f *settings.Flags) {
 		Name: "role-from", Allowed: sidecarAllowed,
 		Usage: "the sidecar's address, if the command runs in another container of the Pod",
 	})
+
 	f.String(&o.startup, "", settings.Flag{
 		Name: "startup-command", Allowed: "a program and its arguments, separated by the character 0x1F",
 		Usage: "with --report-to, a startup probe that must pass first, once in each term",
@@ -74,6 +76,7 @@ func (o *ProbeOptions) AddFlags(f *settings.Flags) {
 		Name: "start-limit", Allowed: graceAllowed,
 		Usage: "with --report-to, how long after the command's start a failure counts only after a first success",
 	})
+
 	f.PodIP(&o.podIP)
 	f.Texts(&o.headers, settings.Flag{
 		Name: "header", Usage: `a header of the HTTP request, such as "Host: shop"; may be repeated`,
@@ -89,6 +92,7 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 	if _, _, err := loopback(o.roleFrom); err != nil && o.roleFrom != "" {
 		return f.Reject("role-from", o.roleFrom, sidecarAllowed)
 	}
+
 	o.sidecarTimeout = sidecarTimeout
 	reportsReadiness := o.reportTo != "" && !f.Given("grace") // the webhook gives --grace to all other probes
 	if !reportsReadiness {
@@ -96,6 +100,7 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 		o.startup = ""
 		o.startLimit = 0
 	}
+
 	hasCommand := f.Dash() == 0 && len(arguments) > 0 && arguments[0] != ""
 	switch {
 	case o.startupTimeout <= 0 || o.startupTimeout > 10*time.Minute:
@@ -115,6 +120,7 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 	case f.Dash() >= 0 || len(arguments) != 1:
 		return &settings.Error{Text: probeWants}
 	}
+
 	o.target, err = probe.Parse(arguments[0], o.headers)
 	if err != nil {
 		return &settings.Error{Text: fmt.Sprintf("exec probe: %v", err)}
@@ -136,6 +142,7 @@ func (o *ProbeOptions) run(ctx context.Context, p Process, running func() (bool,
 	if err != nil {
 		return err
 	}
+
 	switch {
 	case !runs:
 		if o.roleFrom != "" && o.reportTo != "" { // the sidecar learns whether this container needs the app
@@ -147,6 +154,7 @@ func (o *ProbeOptions) run(ctx context.Context, p Process, running func() (bool,
 		_, err = fmt.Fprintf(p.Stdout, "ignored, because the command started %v ago\n", since.Round(time.Millisecond))
 		return err
 	}
+
 	err = o.checkCommand(ctx, p, time.Now().Add(-since))
 	if err != nil {
 		if runs, _, unknown := running(); !runs && unknown == nil { // the term has ended meanwhile

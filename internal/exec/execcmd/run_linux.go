@@ -66,16 +66,19 @@ func (o *Options) runGuard(ctx context.Context, command guard.Command, open Open
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, keeper.ForwardedSignals()...)
 	defer signal.Stop(signals)
+
 	alarm, err := guard.NewBootAlarm()
 	if err != nil {
 		return err
 	}
 	defer alarm.Close()
+
 	leadership, end, err := open(log)
 	if err != nil {
 		return err
 	}
 	defer end()
+
 	code, err := guard.Run(ctx, guard.Config{
 		Settings: guard.Settings{
 			StopSignal: o.stopSignal, Init: leadsContainer(), InPod: os.Getenv(podVariable) != "",

@@ -80,12 +80,14 @@ func Run(ctx context.Context, cfg Config) (int, error) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer d.tasks.Wait()
 	defer stop()
+
 	d.tasks.Go(func() {
 		report := func(a Reply) { d.send(ctx, Event{Kind: Replied, Reply: a}) }
 		if err := d.Leadership.Follow(ctx, report); err != nil {
 			d.send(ctx, Event{Kind: Broken, Err: err})
 		}
 	})
+
 	for {
 		d.Alarm.Set(m.Wake())
 		e := d.next(&done)
@@ -107,6 +109,7 @@ func (d *driver) next(done *<-chan struct{}) Event {
 		return d.exited()
 	default:
 	}
+
 	select {
 	case <-d.main:
 		return d.exited()

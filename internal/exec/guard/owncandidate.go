@@ -67,6 +67,7 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error 
 			Ending: l.Ending, HeldFor: l.HeldFor,
 			Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: l.State, Reason: l.Reason,
 		}
+
 		if !a.Active && o.connecting(l.Quorum.Needed) {
 			a.State = election.StateContending
 			a.Reason = "asking the Redis nodes"
@@ -76,6 +77,7 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error 
 				return err
 			}
 		}
+
 		report(a)
 		o.waitForNext(ctx, changed, a)
 	}

@@ -79,15 +79,18 @@ func (m *StateMachine) stepRunning(e Event) {
 		m.order(stopping.Idle, 0)
 	case Tick, Broken, Done: // without replies, the permit ends
 	}
+
 	justAsked := m.exits.asked() && !c.asked
 	if e.Kind == Replied && justAsked { // the deletion shows that an earlier signal was the kubelet's
 		m.delayConnections()
 	}
 	c.asked = m.exits.asked()
+
 	if m.now >= c.permit.Ends {
 		why := m.causeOfSilence()
 		m.endTerm(why, why.Text())
 	}
+
 	m.order(stopping.NoAction, 0)
 	if m.now >= m.killAt() {
 		c.killed = true
@@ -133,12 +136,14 @@ func (m *StateMachine) applyReply(a Reply) {
 	c := &m.command
 	granted := a.Start == m.start.Number && a.Term == m.start.Term
 	finishing := c.permit.FinishBy != 0
+
 	if granted && !a.FromStream {
 		c.grace = a.Ending.Grace
 	}
 	if c.over && a.Ending.Cause.Lost() {
 		c.cause = a.Ending.Cause
 	}
+
 	switch {
 	case a.Err != nil, c.killed:
 	case a.Active && a.Term != m.start.Term: // another candidate may have been active between the two terms

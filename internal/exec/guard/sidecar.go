@@ -85,6 +85,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	defer s.HTTP.CloseIdleConnections()
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
+
 	// Try to connect before the first request. Otherwise a sidecar with --require-command replies
 	// that no command is connected.
 	tried := make(chan struct{})
@@ -93,6 +94,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	case <-tried:
 	case <-ctx.Done():
 	}
+
 	helpers.Go(func() { s.stream(ctx) })
 	for beatAt := s.Clock(); ctx.Err() == nil; {
 		if now := s.Clock(); now >= beatAt {
@@ -100,6 +102,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 			// connect logs the errors, and the sidecar of an older, pinned image does not know the endpoint.
 			helpers.Go(func() { _, _ = s.heartbeat(ctx, s.Control()) })
 		}
+
 		a := s.ask(ctx)
 		report(a)
 		s.waitForNext(ctx, a)
@@ -181,6 +184,7 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 	if err == nil && l.Active && l.Term == "" {
 		err = fmt.Errorf("the leadership document of the sidecar at %s names no term", s.URL)
 	}
+
 	if err != nil {
 		event = cmp.Or(s.swapEvent(nil), event)
 		if event == nil || event.Active {
@@ -188,10 +192,12 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 		}
 		l = sidecarclient.Leadership{Document: *event, Permits: !s.old}
 	}
+
 	if s.old && s.currentLifeline().conn == nil { // only the stop budget protects a hand-over
 		l.FinishForMs = 0
 		l.HeldForMs = 0
 	}
+
 	return Reply{
 		Sent: sent, Start: start.Number, FromStream: err != nil, Forgetful: !l.Permits,
 		Active: l.Active, ValidFor: milliseconds(l.ValidForMs), StopBudget: l.StopBudget, Forwards: l.Forwards,

@@ -125,11 +125,13 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		result = Result{Code: exit.Signalled + int(syscall.SIGTERM), Interrupted: true}
 		err = nil
 	}
+
 	interrupted := c.interrupted || result.Interrupted
 	m.wait = leaseWait{began: m.now}
 	if err == nil {
 		m.logExit(result)
 	}
+
 	switch {
 	case errors.Is(err, ErrTooLate):
 		m.Log.Info("command not started", "term", m.start.Term, "reason", err.Error())

@@ -25,22 +25,26 @@ func Main() {
 	if !ok {
 		return
 	}
+
 	runtime.LockOSThread() // the command gets its Pdeathsig when this thread exits (golang/go#27505)
 	received := make(chan os.Signal, 16)
 	signal.Notify(received, ForwardedSignals()...)
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	syscall.CloseOnExec(l.link)
 	syscall.CloseOnExec(l.lifeline)
+
 	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}, signals: received}
 	k.Signals = l.signals
 	k.received = map[syscall.Signal]time.Duration{}
 	k.arrivals = k.guard.arrivals()
 	k.reporter = l.reporter
 	k.cpuLimited = hasCPULimit(os.DirFS("/"))
+
 	err := k.run(l)
 	if errno, failed := errors.AsType[syscall.Errno](err); failed {
 		k.status.Errno = uint32(errno)
 	}
+
 	k.status.Gone = true
 	k.guard.send(k.status)
 	_ = unix.Shutdown(l.lifeline, unix.SHUT_WR) // ends the connection even if a frozen guard has a copy
@@ -90,6 +94,7 @@ func (k *keeper) run(l launch) error {
 	if err != nil {
 		return err
 	}
+
 	stateMachine := stopping.New(stopping.Settings{Stop: k.Stop, Patience: bystanderPatience()})
 	var reported status
 	for {
@@ -100,6 +105,7 @@ func (k *keeper) run(l launch) error {
 		for len(k.signals) > 0 {
 			k.noteSignal(<-k.signals)
 		}
+
 		// The guard has sent the first order before it started the keeper.
 		k.event.Orders, k.event.GuardDied = k.guard.arrived()
 		event := k.event
@@ -109,12 +115,14 @@ func (k *keeper) run(l launch) error {
 				return err
 			}
 		}
+
 		orphansAt := k.signalOrphans()
 		alarm.Set(min(stateMachine.Wake(), orphansAt))
 		if len(event.Orders) > 0 || k.status != reported {
 			k.guard.send(k.status)
 			reported = k.status
 		}
+
 		select {
 		case sig := <-k.signals:
 			k.noteSignal(sig)

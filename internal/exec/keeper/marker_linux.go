@@ -56,11 +56,13 @@ func RunningFor() (running bool, since time.Duration, err error) {
 	if err != nil {
 		return false, 0, fmt.Errorf("identify this container: %w", err)
 	}
+
 	sockets, err := os.Open("/proc/net/unix")
 	if err != nil {
 		return false, 0, fmt.Errorf("find out whether a command runs: %w", err)
 	}
 	defer sockets.Close()
+
 	var started time.Duration
 	lines := bufio.NewScanner(sockets)
 	for lines.Scan() {

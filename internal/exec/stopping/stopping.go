@@ -136,6 +136,7 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 	m.now = now
 	m.effects = m.effects[:0]
 	m.record(e)
+
 	if !m.started && now >= m.schedule.Refuse {
 		return append(m.effects, Effect{Kind: Refuse})
 	}
@@ -143,15 +144,18 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 		m.started = true
 		m.emit(Start)
 	}
+
 	if now >= m.reportAt {
 		m.reportAt = now + reportInterval
 		m.emit(Report)
 	}
+
 	justEnded := !m.ended && now >= min(m.schedule.Refuse, m.schedule.Kill)
 	m.ended = m.ended || justEnded
 	if justEnded && !m.exited {
 		m.emit(Interrupt)
 	}
+
 	if now >= m.schedule.Kill {
 		m.emit(KillAll)
 		return m.effects
@@ -160,9 +164,11 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 		m.lowered = true
 		m.emit(LowerPriority)
 	}
+
 	for _, o := range e.Orders {
 		m.follow(o)
 	}
+
 	m.askToExit()
 	if justEnded || e.Exited {
 		m.emit(ContinueAll) // a stopped process cannot handle a signal

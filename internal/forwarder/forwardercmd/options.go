@@ -38,6 +38,7 @@ func newOptions() (*options, *settings.Flags) {
 		Name: "pod-ips", Allowed: "the Pod's addresses from status.podIPs, separated by commas",
 		Usage: "the Pod's addresses in all IP families, for --shared-ports",
 	})
+
 	f.String(&o.controlListen, "127.0.0.1:8485", settings.Flag{
 		Name: "control-listen", Usage: "the value of the sidecar's flag with this name", Allowed: "host:port",
 	})
@@ -57,6 +58,7 @@ func (o *options) parse(f *settings.Flags, args, env []string) error {
 	if err := f.Parse(args, env); err != nil {
 		return err
 	}
+
 	reject := func(name, value string) error { return f.Reject(name, value, f.Allowed(name)) }
 	switch _, _, err := net.SplitHostPort(o.controlListen); {
 	case err != nil:
@@ -70,6 +72,7 @@ func (o *options) parse(f *settings.Flags, args, env []string) error {
 	case len(o.ports) > spec.MaxPorts:
 		return f.Reject("port", o.ports[spec.MaxPorts], "at most "+strconv.Itoa(spec.MaxPorts)+" ports")
 	}
+
 	for _, text := range o.ports {
 		port, ok := spec.ParsePort(text)
 		if !ok {
@@ -80,6 +83,7 @@ func (o *options) parse(f *settings.Flags, args, env []string) error {
 			return f.Reject("port", text, "a new NAME, and LISTEN and PEER that differ from all other numbers")
 		}
 	}
+
 	return cmp.Or(f.RequirePodIP(o.relay.PodIP), o.parseShared(f))
 }
 

@@ -20,12 +20,14 @@ func (r *Relay) checkApp(p *port, line string) string {
 	case r.stateMachine.Served(p.Name):
 		return p.greeting.Ready
 	}
+
 	r.endCheck(p)
 	s, err := r.dialer.dial(r.now, netip.AddrPortFrom(route.IP, p.App))
 	if err != nil {
 		return routing.NotYet
 	}
 	p.check = &s
+
 	err = r.poller.add(s, func(uint32) {
 		state := s.state()
 		accepted := state == unix.BPF_TCP_ESTABLISHED || state == unix.BPF_TCP_CLOSE_WAIT

@@ -35,9 +35,11 @@ func (r *Relay) endConnections() {
 	if limit := r.decision.IdleLimit; limit > 0 {
 		r.cut(func(c *connection) bool { return !c.busy(r.now, limit) })
 	}
+
 	if !r.stopped() {
 		return
 	}
+
 	since := r.now - r.stoppedAt
 	shutdownOver := since >= shutdownTime
 	graceOver := since >= r.order.Grace
@@ -50,6 +52,7 @@ func (r *Relay) endConnections() {
 				r.close(c)
 			}
 		}
+
 		if !shutdownOver {
 			continue
 		}

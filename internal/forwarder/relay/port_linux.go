@@ -81,6 +81,7 @@ func (r *Relay) admit(l listener, s socket) {
 	if !l.forPeers {
 		r.lastClient = r.now
 	}
+
 	if !r.makeRoom(l) {
 		if l.forPeers && r.decision.Route.Target.Local() {
 			s.sendLine(routing.Full)
@@ -90,6 +91,7 @@ func (r *Relay) admit(l listener, s socket) {
 		r.warn("connection refused", l.port, errLimit)
 		return
 	}
+
 	c := &connection{port: l.port, fromPeer: l.forPeers, atApp: l.atApp, client: &stream{socket: s}, arrived: r.now}
 	r.connections++
 	if l.forPeers {
@@ -97,6 +99,7 @@ func (r *Relay) admit(l listener, s socket) {
 	} else {
 		r.enter(c, queued)
 	}
+
 	if err := r.watch(c, c.client); err != nil {
 		r.warn("connection refused", l.port, err)
 		r.close(c)
@@ -142,9 +145,11 @@ func (r *Relay) expire(p *port) {
 		}
 		r.reject(c)
 	}
+
 	for c := range p.each(dialing) {
 		r.expireDial(c)
 	}
+
 	for c := range p.each(queued) {
 		if r.now >= c.arrived+r.stateMachine.Patience() {
 			r.stateMachine.Hurry()
@@ -156,6 +161,7 @@ func (r *Relay) expire(p *port) {
 		r.warn("connection reset after podlease.io/forward-wait (--max-wait)", p, cmp.Or(p.failure, errNoRoute))
 		r.close(c)
 	}
+
 	for c := range p.each(failing) {
 		r.finish(c)
 	}

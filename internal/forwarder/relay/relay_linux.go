@@ -66,6 +66,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 		cfg: cfg, log: log, buffers: newBuffers(), stateMachine: routing.New(cfg.PodIP, cfg.MaxWait),
 		stoppedAt: timing.Never, served: make(chan string, spec.MaxPorts),
 	}
+
 	var err error
 	r.poller, err = newPoller()
 	if err != nil {
@@ -75,6 +76,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i, declared := range cfg.Ports {
 		p, s := &port{Port: declared, stats: protocol.PortStats{Name: declared.Name}}, socket(firstListener+2*i)
 		r.ports = append(r.ports, p)
@@ -121,6 +123,7 @@ func (r *Relay) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		r.now = boottime.Now()
 		for len(r.served) > 0 {
 			r.stateMachine.Serves(<-r.served)
@@ -129,11 +132,13 @@ func (r *Relay) Run(ctx context.Context) error {
 		if err := r.decide(); err != nil {
 			return err
 		}
+
 		r.leaveAppPorts()
 		r.poller.handle(events)
 		if !r.stopped() && ctx.Err() != nil {
 			r.stopListening()
 		}
+
 		r.sharePorts(ctx)
 		r.servePorts()
 		r.report(ordered)
@@ -220,10 +225,12 @@ func (r *Relay) report(ordered bool) {
 			seeking = seeking || target == routing.Nowhere || peerFails
 		}
 	}
+
 	passing := r.decision.Passing(toApp)
 	if !ordered && passing == r.reported.Passing && seeking == r.reported.Seeking {
 		return
 	}
+
 	r.reported = protocol.Report{
 		Order: r.order.Number, Passing: passing, Seeking: seeking, LastClient: r.lastClient, Limit: r.cfg.MaxConnections,
 		Shares: len(r.shared) > 0, ShareFault: r.shareFault(),

@@ -194,10 +194,12 @@ func dialFrom(port uint16, to netip.AddrPort) (socket, error) {
 		local = &unix.SockaddrInet6{Port: int(port)}
 		remote = &unix.SockaddrInet6{Addr: to.Addr().As16(), Port: int(to.Port())}
 	}
+
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
 	}
+
 	s := socket(fd)
 	s.tune(unix.SOL_SOCKET, unix.SO_RCVBUF, serverBuffer)
 	err = s.configure()
@@ -208,6 +210,7 @@ func dialFrom(port uint16, to netip.AddrPort) (socket, error) {
 	if err == nil {
 		err = unix.Connect(fd, remote)
 	}
+
 	if err != nil && !errors.Is(err, unix.EINPROGRESS) {
 		s.reset()
 		return 0, err

@@ -88,12 +88,14 @@ func New(podIP netip.Addr, maxWait time.Duration) *StateMachine {
 func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 	m.orderedAt = now
 	m.ports = order.AppPorts
+
 	// A sidecar that is cut off from the nodes must not erase the address of a redirect (rule 24).
 	sidecarKnowsHolder := order.Permit.Term != "" || MayDial(m.podIP, order.Holder.IP)
 	if sidecarKnowsHolder || !m.fromRedirect {
 		m.holder = order.Holder
 		m.fromRedirect = false
 	}
+
 	p := order.Permit
 	m.withdrawn = p.Term == ""
 	if m.withdrawn { // the last permit stays, because its times say when to reset the open connections
@@ -101,12 +103,14 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 		m.permit.FinishBy = min(m.permit.FinishBy, now+m.permit.Budget/2)
 		return
 	}
+
 	if p.Term != m.permit.Term {
 		m.began = now
 		m.overdueAt = timing.Never
 		m.hurried = false
 		clear(m.served)
 	}
+
 	if p.Stage == protocol.Finishing {
 		m.activeUntil = min(m.activeUntil, now)
 	} else {

@@ -21,6 +21,7 @@ func (g Given) repair() Given {
 			kept[s] = d
 		}
 	}
+
 	old := g.Times()
 	fits := func(ttl time.Duration) bool { return kept.withTTL(ttl).violation() == nil }
 	ttl := max(old.TTL.Truncate(time.Millisecond), MinTTL)
@@ -38,6 +39,7 @@ func (g Given) repair() Given {
 	if !fits(ttl) {
 		return nil
 	}
+
 	repaired := kept.withTTL(ttl)
 	changes := Given{}
 	for _, s := range allSettings {

@@ -95,10 +95,12 @@ func Wanted(m Metadata) (bool, field.ErrorList) {
 	if m.Annotations[annotations.Inject] == annotations.False || m.Labels[annotations.Inject] == annotations.False {
 		return false, nil
 	}
+
 	mode, wanted := m.Annotations[annotations.Mode]
 	if names := modeNames(); wanted && !slices.Contains(names, mode) {
 		errs = append(errs, field.NotSupported(m.at(annotations.Mode), shorten(mode), names))
 	}
+
 	for _, at := range []struct {
 		where  string
 		values map[string]string

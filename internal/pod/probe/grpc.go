@@ -21,11 +21,13 @@ func (t Target) checkGRPC(ctx context.Context) error {
 	service := strings.TrimPrefix(t.url.Path, "/")
 	transport, scheme := t.transport()
 	defer transport.CloseIdleConnections()
+
 	resp, err := callGRPC(ctx, transport, scheme+"://"+address, service)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	message, err := io.ReadAll(io.LimitReader(resp.Body, maxBody)) // the trailers follow the body
 	if err != nil {
 		return fmt.Errorf("read the response of %s: %w", address, err)
@@ -37,6 +39,7 @@ func (t Target) checkGRPC(ctx context.Context) error {
 		return fmt.Errorf("%s answered with gRPC code %q for service %q: %s",
 			address, code, service, grpcHeader(resp, "Grpc-Message"))
 	}
+
 	status, err := parseHealth(message)
 	if err != nil {
 		return fmt.Errorf("response of %s: %w", address, err)

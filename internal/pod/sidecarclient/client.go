@@ -135,11 +135,13 @@ func (c Client) Watch(ctx context.Context, changed func(Document)) error {
 	defer cancel()
 	silence := time.AfterFunc(streamSilence, cancel)
 	defer silence.Stop()
+
 	response, err := c.send(ctx, http.MethodGet, "/v1/leadership?watch=true", http.StatusOK)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
+
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, maxReply)
 	for lines.Scan() {
@@ -206,6 +208,7 @@ func (c Client) send(ctx context.Context, method, path string, want ...int) (*ht
 	if err != nil {
 		return nil, err
 	}
+
 	if c.Command != "" {
 		request.Header.Set(CommandHeader, c.Command)
 	}
@@ -219,6 +222,7 @@ func (c Client) send(ctx context.Context, method, path string, want ...int) (*ht
 	if c.Hook {
 		request.Header.Set(HookHeader, "true")
 	}
+
 	response, err := c.HTTP.Do(request)
 	if err != nil {
 		return nil, WithoutURL(err)
@@ -226,6 +230,7 @@ func (c Client) send(ctx context.Context, method, path string, want ...int) (*ht
 	if slices.Contains(want, response.StatusCode) {
 		return response, nil
 	}
+
 	defer response.Body.Close()
 	var problem Problem
 	_ = json.NewDecoder(io.LimitReader(response.Body, maxReply)).Decode(&problem) // other programs send none

@@ -53,6 +53,7 @@ func New(host string, cfg *transport.Config) (*Client, error) {
 	if !isHTTP || base.Host == "" {
 		return nil, fmt.Errorf("API server address %q is invalid: use http://host:port or https://host:port", host)
 	}
+
 	if cfg.Transport == nil {
 		cfg.TLS.NextProtos = []string{"http/1.1"}
 	}
@@ -67,6 +68,7 @@ func New(host string, cfg *transport.Config) (*Client, error) {
 		cfg.Wrap(transport.ResettableTokenSourceWrapTransport(token))
 		cfg.BearerTokenFile = ""
 	}
+
 	rt, err := transport.New(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the API server at %s: %w", host, err)
@@ -137,6 +139,7 @@ func (c *Client) request(ctx context.Context, r Request) (*http.Request, error) 
 	if err != nil {
 		return nil, fmt.Errorf("request to the API server: %w", err)
 	}
+
 	// Requests are rare. An idle connection per Pod would cost the API server memory. A firewall
 	// may also drop it silently, and then the next request would fail.
 	req.Close = true
@@ -144,6 +147,7 @@ func (c *Client) request(ctx context.Context, r Request) (*http.Request, error) 
 	if r.Accept == "" {
 		req.Header.Set("Accept", JSON)
 	}
+
 	if r.Body == nil {
 		return req, nil
 	}

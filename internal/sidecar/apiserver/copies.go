@@ -51,10 +51,12 @@ func (c *Client) sendCopies(ctx context.Context, r Request, responses chan<- res
 			return
 		case <-time.After(wait):
 		}
+
 		got := c.sendCopy(ctx, r)
 		if ctx.Err() != nil {
 			return
 		}
+
 		// An overloaded server may turn the copy away while it works on the first request. Any other
 		// refusal is about the request itself.
 		refusal := Refused(got.err)
@@ -63,6 +65,7 @@ func (c *Client) sendCopies(ctx context.Context, r Request, responses chan<- res
 			responses <- got
 			return
 		}
+
 		if r.CopyFailed != nil {
 			r.CopyFailed(got.err)
 		}

@@ -90,6 +90,7 @@ func (k *kubeconfig) current(dir string) (string, *transport.Config, error) {
 		return "", nil, fmt.Errorf("the user of context %q gets its credentials from a plugin: "+
 			"use a token, tokenFile or client certificate", k.CurrentContext)
 	}
+
 	cfg := &transport.Config{
 		BearerToken: u.Token, BearerTokenFile: under(dir, u.TokenFile),
 		Username: u.Username, Password: u.Password,
@@ -101,6 +102,7 @@ func (k *kubeconfig) current(dir string) (string, *transport.Config, error) {
 			Insecure: c.Insecure, ServerName: c.ServerName,
 		},
 	}
+
 	if c.ProxyURL != "" {
 		proxy, err := url.Parse(c.ProxyURL)
 		if err != nil {

@@ -154,6 +154,7 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 		Usage: "the directory of the credentials for the API server: the files token and ca.crt",
 	})
 	f.String(&c.Kubeconfig, "", settings.Flag{Name: "kubeconfig", Allowed: fileAllowed, Hidden: true})
+
 	f.String(&c.PodinfoDir, "", settings.Flag{
 		Name: "podinfo-dir", Allowed: directoryAllowed,
 		Usage: "the directory of a downward-API volume with the files annotations and labels; " +
@@ -166,6 +167,7 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 		Name: "install-exec", Allowed: "a file's path",
 		Usage: "with --require-command: copy podlease-exec from the sidecar's directory to this path, unless it exists",
 	})
+
 	f.String(&c.RoleLabel, annotations.Role, settings.Flag{
 		Name: "role-label", Usage: "the key of the Pod's role label", Allowed: labelAllowed,
 	})
@@ -185,6 +187,7 @@ func (c *Config) addWorkloadFlags(f *settings.Flags) {
 			"release the lease when podlease exec disconnects",
 	})
 	c.Run.AddFlags(f)
+
 	f.Enum(&c.OnLoss, OnLossNone, []string{OnLossNone, OnLossExit}, settings.Flag{
 		Name: "on-loss", Usage: "when the sidecar loses the lease: do nothing, or exit with code 42",
 	})
@@ -196,12 +199,14 @@ func (c *Config) addWorkloadFlags(f *settings.Flags) {
 		Name: "orders-file", Allowed: "a file's path",
 		Usage: "with --restarts-app: where a pause or a step-down is kept during the restart",
 	})
+
 	f.Enum(&c.OnIneligible, annotations.OnIneligibleExit,
 		[]string{annotations.OnIneligibleExit, annotations.OnIneligibleWait}, settings.Flag{
 			Name:  "on-ineligible",
 			Usage: "if too many Redis nodes are ineligible at the start: exit with code 3, or be a standby",
 		})
 	f.Priority(&c.Priority)
+
 	f.Bool(&c.NativeSidecar, false, settings.Flag{
 		Name:  "native-sidecar",
 		Usage: "the workload has already stopped when the sidecar gets SIGTERM, as with Kubernetes' native sidecars",

@@ -267,11 +267,13 @@ func (f *Forwarder) serve(ctx context.Context, ln net.Listener) {
 			time.Sleep(urgentInterval) // the process has no free file or memory
 			continue
 		}
+
 		orders := protocol.NewMailbox[protocol.Order]()
 		f.change(func() {
 			f.permits.Connect()
 			f.orders = orders
 		})
+
 		protocol.Exchange(ctx, conn, orders, func(report protocol.Report) {
 			f.change(func() { f.permits.Receive(boottime.Now(), report) })
 			if report.ShareFault != "" && report.ShareFault != fault {

@@ -270,6 +270,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	if silent && !p.changed(s) {
 		return p.sent
 	}
+
 	p.sent = protocol.Order{
 		Number: max(p.sent.Number+1, uint64(max(now, 0))), Holder: holder, Grace: p.grace, AppPorts: p.appPorts(s),
 		Unready: p.unready,
@@ -278,6 +279,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 	if term == "" {
 		return p.sent
 	}
+
 	permit := protocol.Permit{
 		Term: term, Stage: p.stage(s), Deadline: now + s.ValidFor + p.stopBudget, Budget: max(p.stopBudget, minBudget),
 	}
@@ -294,6 +296,7 @@ func (p *Permits) order(now time.Duration, s state, holder protocol.Holder) prot
 		permit.Deadline = min(permit.Deadline, last.Deadline)
 	}
 	p.sent.Permit = permit
+
 	// In the stage Finishing no connection opens, so a confirmed stop stays confirmed.
 	staysStopped := finishing && p.confirmed
 	if p.connected && !staysStopped {

@@ -97,8 +97,10 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	source := m.source
 	label := m.label
 	m.mu.Unlock()
+
 	p := newPage()
 	defer pages.Put(p)
+
 	p.family("podlease_build_info", gauge, "Version, revision and Go version of the program; always 1.")
 	p.sample(1, "version", m.build.Version, "revision", m.build.Revision, "goversion", m.build.GoVersion)
 	p.histogram("podlease_acquire_duration_seconds", "Duration of attempts that acquired the lease.", m.acquire)
@@ -107,6 +109,7 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 		"Time from the end of being active until the lease is released or left to expire.", m.demotion)
 	p.family("podlease_log_lines_dropped_total", counter, "Log lines that a blocked or closed standard error lost.")
 	p.sample(float64(m.droppedLines()))
+
 	if source != nil {
 		l := source.Leadership()
 		p.leadership(l)
@@ -123,6 +126,7 @@ func (m *Metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	if m.forwarder != nil {
 		p.forwarder(m.forwarder())
 	}
+
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	h.Set("Content-Length", strconv.Itoa(len(p.text)))

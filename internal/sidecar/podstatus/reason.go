@@ -97,6 +97,7 @@ func (p *Publisher) publishReason(ctx context.Context, src Source, lead election
 	}
 	patchCtx, cancel := p.untilOutdated(ctx, src, 0, outdated)
 	defer cancel()
+
 	annotated := map[string]any{annotations.Reason: annotationOf(lead.Reason)}
 	if !p.reason.refused { // after a rollback of the chart, its policy does not know this annotation
 		annotated[annotations.WaitedFor] = annotationOf(holderPod(lead))
@@ -108,6 +109,7 @@ func (p *Publisher) publishReason(ctx context.Context, src Source, lead election
 		}
 		return nil
 	}
+
 	err := p.cfg.API.Do(patchCtx, request, nil)
 	switch {
 	case err == nil:

@@ -77,6 +77,7 @@ func (p *Publisher) patch(want, before state, cost string) map[string]any {
 	if want.token != 0 {
 		annotated[annotations.FencingToken] = strconv.FormatUint(want.token, 10)
 	}
+
 	switch cost {
 	case costKeep:
 	case costRemove:
@@ -84,6 +85,7 @@ func (p *Publisher) patch(want, before state, cost string) map[string]any {
 	default:
 		annotated[annotations.DeletionCost] = cost
 	}
+
 	patch := map[string]any{"metadata": map[string]any{
 		"uid":         p.cfg.Pod.UID,
 		"labels":      map[string]any{p.cfg.RoleLabel: want.role},

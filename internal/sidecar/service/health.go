@@ -31,9 +31,11 @@ func (s *sidecar) newStanding() *succession.Driver {
 	if !hasProbes && !hasAnnotations && !s.opt.Forward {
 		return nil
 	}
+
 	if s.opt.RequireCommand {
 		s.command.Probes = workload.NewProbes(s.opt.PodProbes, s.opt.PodIP, s.candidate.Leadership, s.command.Live)
 	}
+
 	files := &podinfo.Watch{Dir: s.opt.PodinfoDir, Log: s.log}
 	cfg := succession.Config{
 		Candidate: s.candidate, Lock: s.opt.Lease.Lock, Locker: s.locker, Priority: s.opt.Priority,

@@ -22,12 +22,14 @@ func (s *sidecar) installExec(ctx context.Context) error {
 	if path == "" {
 		return nil
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("--install-exec %q: find the running program: %w", path, err)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), config.StartLimit) // SIGTERM is no failure
 	defer cancel()
+
 	program := filepath.Join(filepath.Dir(self), "podlease-exec")
 	have, err := checksum(path)
 	hasCopy := err == nil
@@ -36,6 +38,7 @@ func (s *sidecar) installExec(ctx context.Context) error {
 			return nil
 		}
 	}
+
 	install := exec.CommandContext(ctx, program, "install", "--", path) //nolint:gosec // a program of this image
 	switch out, err := install.CombinedOutput(); {
 	case err != nil && hasCopy: // a full disk must not stop a restarted sidecar

@@ -25,10 +25,12 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 	if opt.Publish != config.PublishKubernetes {
 		return nil, nil
 	}
+
 	api, err := newAPI(opt)
 	if err != nil {
 		return nil, err
 	}
+
 	pod := podstatus.Pod{Namespace: opt.Identity.PodNamespace, Name: opt.Identity.PodName, UID: opt.Identity.PodUID}
 	publisher, err := podstatus.New(podstatus.Config{
 		API: api, Pod: pod, RoleLabel: opt.RoleLabel, Log: log.WithName("publisher"),
@@ -40,6 +42,7 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	recorder, err := podstatus.NewRecorder(api, pod, log.WithName("recorder"))
 	if err != nil {
 		return nil, err

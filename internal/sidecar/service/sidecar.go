@@ -117,6 +117,7 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	cfg := election.Config{
 		Lock: s.opt.Lease.Lock, Priority: s.opt.Priority,
 		// podlease exec reports when its command has ended, even if only this container restarts.
@@ -137,10 +138,12 @@ func (s *sidecar) makeCandidate(context.Context) (err error) {
 		s.command.OnStarting = s.forwarder.AwaitPorts
 		s.command.OnStopping = s.forwarder.DelayConnections
 	}
+
 	s.candidate, err = election.New(s.locker, cfg)
 	if err != nil {
 		return &settings.Error{Text: err.Error()}
 	}
+
 	s.history = history.New(s.locker.Options().Identity, s.locker.Options().TTL, time.Now())
 	s.metrics.CountEnds(s.history.Ends)
 	s.metrics.CountExpired(s.history.Expired)
@@ -254,6 +257,7 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 			failed <- err
 		}
 	}
+
 	readOnly := httpapi.NewHandler(s.candidate, s.metrics)
 	verbs := httpapi.NewControlHandler(s.candidate, s.candidate, s.command)
 	readOnly.ServeHistory(s.history.History)
@@ -264,11 +268,13 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	}
 	control := httpapi.WithPod(readOnly.NoteQuestions(verbs), pod)
 	status := httpapi.WithPod(readOnly.NoteQuestions(httpapi.WithElector(readOnly, s.candidate, s.name())), pod)
+
 	helpers.Go(func() { web(s.status, status) })
 	helpers.Go(func() { web(s.control, control) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })
 	helpers.Go(func() { s.history.Follow(ctx, s.candidate) })
 	helpers.Go(func() { s.followDeletion(ctx) })
+
 	if s.app != nil {
 		helpers.Go(func() { s.app.Run(ctx) })
 	}

@@ -186,6 +186,7 @@ func (d *Driver) apply(s standing) {
 	c := d.cfg.Candidate
 	before := d.applied
 	d.applied = s
+
 	if s.rank != before.rank {
 		d.cfg.Log.Info("priority changed", "from", before.rank, "to", s.rank)
 		c.SetPriority(s.rank)
@@ -194,6 +195,7 @@ func (d *Driver) apply(s standing) {
 	if s.yield != before.yield {
 		c.SetYielding(s.yield)
 	}
+
 	if s.tolerate != before.tolerate {
 		d.cfg.Required.Tolerate(s.tolerate)
 	}
@@ -203,6 +205,7 @@ func (d *Driver) apply(s standing) {
 	if s.leavePorts != before.leavePorts {
 		d.cfg.Forwarding.LeavePorts(s.leavePorts)
 	}
+
 	if s.pause != before.pause {
 		d.cfg.Log.Info("pause changed", "from", before.pause, "to", s.pause)
 		c.Suspend(string(s.pause))
@@ -217,6 +220,7 @@ func (d *Driver) endTerm(e end, token uint64, whyUnready string) {
 	if e != endNone {
 		c.Explain(e.cause(d.pod))
 	}
+
 	switch e {
 	case endNone:
 	case endPlanned:
@@ -262,12 +266,14 @@ func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	case !command && d.appStart.IsZero(): // any other app runs all the time
 		d.restartChecks(ctx, true)
 	}
+
 	if d.health != nil {
 		_, why = d.health.Healthy()
 		f.failing = d.health.Failing()
 	} else if command { // only the kubelet can run the probe
 		f.failing = d.cfg.Command.Failing(f.pod.app)
 	}
+
 	if d.cfg.Required != nil { // the app may have recovered already, because it no longer leads
 		verdicts := d.cfg.Required.Verdicts()
 		f.requiredFailed = why != "" || verdicts != d.verdicts
@@ -276,6 +282,7 @@ func (d *Driver) observeApp(ctx context.Context, f *facts) (why string) {
 	if command {
 		why = d.observeCommand(ctx, f.term, why)
 	}
+
 	d.reportReady(*f, why)
 	switch {
 	case f.pod.unready != "":

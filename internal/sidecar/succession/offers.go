@@ -90,6 +90,7 @@ func (o *offers) ask(now time.Duration, wanted bool) {
 		o.state = offerUnknown
 		return
 	}
+
 	if o.round != nil {
 		wait := max(o.interval, o.timeout)
 		if o.hurry && o.allReplied() {
@@ -99,6 +100,7 @@ func (o *offers) ask(now time.Duration, wanted bool) {
 			return
 		}
 	}
+
 	r := &round{}
 	o.round = r
 	o.askedAt = now

@@ -173,6 +173,7 @@ func (r *readiness) record(now time.Duration, f facts) {
 	default:
 		r.beginTerm(f.ready)
 	}
+
 	if f.otherHolder {
 		r.succession = moved
 	}
@@ -182,12 +183,14 @@ func (r *readiness) record(now time.Duration, f facts) {
 	if f.others == noOffer {
 		r.keepUntil = now + catchUp
 	}
+
 	if !f.ready {
 		r.staleUntil = 0 // the probe has caught up, so its next success is a new one
 	}
 	if f.ready && f.term != "" {
 		r.recordReadyHolder(now-r.changedAt, f)
 	}
+
 	if f.term != r.last.term {
 		r.wasReady = false
 	}

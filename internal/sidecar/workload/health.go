@@ -180,16 +180,19 @@ func (h *Health) checkOnce(ctx context.Context) {
 func (h *Health) record(began time.Time, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.refusedAt = time.Time{}
 	if probe.Refused(err) {
 		h.refusedAt = began
 	}
+
 	passed := err == nil
 	passedBefore := h.failed == 0
 	if h.since.IsZero() || passed != passedBefore {
 		h.since = began
 	}
 	lasted := began.Sub(h.since)
+
 	if passed {
 		h.failed = 0
 		if lasted >= h.cfg.PassFor {
@@ -197,6 +200,7 @@ func (h *Health) record(began time.Time, err error) {
 		}
 		return
 	}
+
 	h.failed++
 	wasUnhealthy := h.reason != ""
 	reachesThreshold := h.failed >= h.cfg.Failures && lasted >= h.cfg.FailFor

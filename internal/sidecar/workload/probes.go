@@ -125,10 +125,12 @@ func (p *Probes) record(e *entry, succeeds bool) {
 	if p.term != "" && now.Sub(p.began) < e.InitialDelay() {
 		return
 	}
+
 	if e.since.IsZero() || succeeds != e.succeeds {
 		e.succeeds = succeeds
 		e.since = now
 	}
+
 	switch lasted := now.Sub(e.since); {
 	case !p.listed:
 		e.passed = succeeds
@@ -177,6 +179,7 @@ func (p *Probes) Verdict(ctx context.Context, term string) (v Verdict) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.followTerm()
+
 	// The role can change after the caller has read its term. The results are then those of the other
 	// role: a new holder's probes that have not run yet would look like a standby's failing container.
 	if term != p.term {
@@ -185,6 +188,7 @@ func (p *Probes) Verdict(ctx context.Context, term string) (v Verdict) {
 		}
 		return v
 	}
+
 	v.Passed = term != ""
 	for i := range p.entries {
 		switch e := &p.entries[i]; {
@@ -209,15 +213,18 @@ func (p *Probes) beginCheck(ctx context.Context, e *entry) {
 	if e.check == nil || e.checking || !due {
 		return
 	}
+
 	e.checking = true
 	e.checkAt = time.Now().Add(hurryInterval)
 	if age > HurryFor {
 		e.checkAt = time.Now().Add(DefaultInterval)
 	}
+
 	p.checks.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, e.Timeout())
 		defer cancel()
 		err := e.check(ctx)
+
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.followTerm()

@@ -55,6 +55,7 @@ func Start(ctx context.Context) (*Server, error) {
 	if s.dir, err = os.MkdirTemp("", "controlplane-"); err != nil {
 		return nil, err
 	}
+
 	log.SetLogger(logr.Discard())
 	etcd := &envtest.Etcd{Path: filepath.Join(s.dir, "etcd.sh")}
 	etcd.Configure().Set("unsafe-no-fsync", "true")
@@ -67,6 +68,7 @@ func Start(ctx context.Context) (*Server, error) {
 		UseExistingCluster:       new(false), // whatever $USE_EXISTING_CLUSTER says
 		ControlPlaneStartTimeout: timeout, ControlPlaneStopTimeout: timeout,
 	}
+
 	if err := s.start(ctx, bin); err != nil {
 		return nil, errors.Join(fmt.Errorf("%w: %s", err, &s.output), s.Close())
 	}

@@ -29,6 +29,7 @@ func (s *Server) StorePods(ctx context.Context, pods []*corev1.Pod) error {
 	type operation struct {
 		Put put `json:"requestPut"`
 	}
+
 	encoder := protobuf.NewSerializer(scheme.Scheme, scheme.Scheme)
 	for some := range slices.Chunk(pods, mostPuts) {
 		var operations []operation
@@ -42,6 +43,7 @@ func (s *Server) StorePods(ctx context.Context, pods []*corev1.Pod) error {
 			key := "/registry/pods/" + pod.Namespace + "/" + pod.Name
 			operations = append(operations, operation{put{[]byte(key), value}})
 		}
+
 		if err := s.commit(ctx, map[string]any{"success": operations}); err != nil {
 			return err
 		}

@@ -30,6 +30,7 @@ func (s *Server) Token(pod *corev1.Pod, accountUID string, expires time.Time) (s
 	if !ok {
 		return "", errors.New("the key that signs ServiceAccount tokens is not ECDSA")
 	}
+
 	type object map[string]any
 	claims := object{
 		"iss": issuer, "aud": []string{issuer},

@@ -51,12 +51,14 @@ func draw(transitions []Transition) string {
 				names = append(names, name)
 			}
 		}
+
 		arrow := fmt.Sprintf("%s --> %s", id(t.From), id(t.To))
 		if causes[arrow] == nil {
 			order = append(order, arrow)
 		}
 		causes[arrow] = append(causes[arrow], t.When)
 	}
+
 	var b strings.Builder
 	b.WriteString("```mermaid\nstateDiagram-v2\n")
 	for _, name := range names {

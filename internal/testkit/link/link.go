@@ -165,11 +165,13 @@ func (l *Link) serve(client net.Conn) {
 	if err != nil {
 		return
 	}
+
 	p := &pair{client: client, server: server}
 	l.add(p)
 	defer l.remove(p)
 	stop := context.AfterFunc(l.ctx, p.close)
 	defer stop()
+
 	var back sync.WaitGroup
 	back.Go(func() {
 		l.forward(Replies, client, server)
@@ -177,6 +179,7 @@ func (l *Link) serve(client net.Conn) {
 	})
 	l.forward(Requests, server, client)
 	p.end()
+
 	p.discard()
 	back.Wait()
 	p.close()

@@ -13,6 +13,7 @@ func faults(s Setup) []fault {
 	toGuard := func(sig syscall.Signal) func(*candidate) { return func(c *candidate) { _ = c.guard.Signal(sig) } }
 	toKeeper := func(sig syscall.Signal) func(*candidate) { return func(c *candidate) { c.signalKeeper(sig) } }
 	cut, restore := (*candidate).cut, (*candidate).restore
+
 	all := []fault{
 		{"nothing happens", nothing, nothing},
 		{"the holder is disconnected", cut, restore},
@@ -27,6 +28,7 @@ func faults(s Setup) []fault {
 	if s.Sidecar == "" {
 		return all
 	}
+
 	toSidecar := func(sig syscall.Signal) func(*candidate) { return func(c *candidate) { _ = c.sidecar.Signal(sig) } }
 	return append(all,
 		fault{"the sidecar freezes", toSidecar(syscall.SIGSTOP), toSidecar(syscall.SIGCONT)},

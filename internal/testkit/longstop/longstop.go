@@ -65,11 +65,13 @@ func Run(ctx context.Context, seed uint64, pairs ...Pair) []float64 {
 		eventually(ctx, t.journal.Terms).ShouldNot(BeEmpty(), "%s: the first command does not start", t.name)
 		pairs[t.pair].Standby.start(t.holder.lock, "standby", nodes, t.journal)
 	}
+
 	run(ctx, schedule(ctx, trials, pairs))
 	for _, t := range trials {
 		eventually(ctx, t.holder.stops).Should(BeFalse(), "%s: the first command does not end", t.name)
 		t.writes = len(t.journal.Writes())
 	}
+
 	var report strings.Builder
 	longest := make([]float64, len(pairs))
 	for _, t := range trials {

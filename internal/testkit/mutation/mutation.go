@@ -38,6 +38,7 @@ func Overlay(dir string, replaced map[string]string, edits ...Edit) (string, err
 		if err != nil {
 			return "", err
 		}
+
 		broken, err := e.apply(string(text))
 		if err != nil {
 			return "", err
@@ -47,6 +48,7 @@ func Overlay(dir string, replaced map[string]string, edits ...Edit) (string, err
 			return "", err
 		}
 	}
+
 	content, err := json.Marshal(struct{ Replace map[string]string }{replace})
 	if err != nil {
 		return "", err

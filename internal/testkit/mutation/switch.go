@@ -49,11 +49,13 @@ func selectable(name string, e Edit) (_ Edit, pkg string, _ error) {
 	if err != nil {
 		return Edit{}, "", err
 	}
+
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, e.File, changed, parser.SkipObjectResolution)
 	if err != nil {
 		return Edit{}, "", err
 	}
+
 	offset, at := files.File(file.Pos()).Offset, bytes.Index(text, []byte(e.Old))
 	for _, d := range file.Decls {
 		f, ok := d.(*ast.FuncDecl)

@@ -236,10 +236,12 @@ func (r *Recorder) note(c *candidate, s Sample, said statement) {
 	if c.unwatched {
 		return
 	}
+
 	if c.last != (Sample{}) {
 		c.longest, c.watched = max(c.longest, s.Sent-c.last.Sent), c.watched+s.Sent-c.last.Sent
 	}
 	c.answers, c.last = c.answers+1, s
+
 	if !said.active {
 		if len(c.runs) > 0 {
 			run := &c.runs[len(c.runs)-1]
@@ -251,6 +253,7 @@ func (r *Recorder) note(c *candidate, s Sample, said statement) {
 		r.end(c)
 		return
 	}
+
 	if !c.open || c.runs[len(c.runs)-1].Token != said.token {
 		r.end(c)
 		c.runs, c.open = append(c.runs, Run{Candidate: c.name, Token: said.token, First: s}), true

@@ -226,9 +226,11 @@ func (s *Server) ping(client *redis.Client) error {
 		return err
 	}
 	_ = conn.Close()
+
 	if err := client.Ping(ctx).Err(); err != nil {
 		return err
 	}
+
 	info, err := client.InfoMap(ctx, "server").Result()
 	if err != nil {
 		return err

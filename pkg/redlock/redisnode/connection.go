@@ -49,11 +49,13 @@ func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &client{conn: lend(l.stream), user: aclUser(user, password), padded: padded}
 	readTimeout := n.cfg.DialTimeout
 	if n.patient {
 		readTimeout += slowLimit // preparePatiently ends the login first
 	}
+
 	var dialed atomic.Bool
 	c.Client = redis.NewClient(&redis.Options{
 		Network: n.addr.Network, Addr: n.addr.Endpoint, Username: user, Password: password,

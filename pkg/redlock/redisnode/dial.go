@@ -21,6 +21,7 @@ func (n *Node) dial(ctx context.Context, login loginFunc, onLate func()) (*conne
 	if err != nil {
 		return nil, err
 	}
+
 	c := &connection{raw: conn, stream: conn, unresolved: unresolved}
 	if secured, ok := conn.(*tls.Conn); ok { // from the dialer of Config.Client
 		c.raw = secured.NetConn()
@@ -28,6 +29,7 @@ func (n *Node) dial(ctx context.Context, login loginFunc, onLate func()) (*conne
 	if tcp, ok := c.raw.(*net.TCPConn); ok {
 		_ = tcp.SetNoDelay(true)
 	}
+
 	defer context.AfterFunc(ctx, c.close)() // go-redis ignores a cancelled context while it reads
 	if n.patient {
 		err = n.preparePatiently(ctx, inTime.Done(), c, login, onLate)

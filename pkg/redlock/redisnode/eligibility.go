@@ -41,12 +41,14 @@ func parseEligibility(server, replication, memory string) eligibility {
 	if e.reason != "" {
 		return e
 	}
+
 	offset := infoField(replication, "second_repl_offset") // -1 without an earlier master
 	if offset != "" && !strings.HasPrefix(offset, "-") {
 		return e.ineligible("was promoted from a replica recently, or restarted from a data file with replication data",
 			"it may lack locks that its master had: use servers without replicas. "+
 				"It counts again when it has had no replica for repl-backlog-ttl")
 	}
+
 	policy := infoField(memory, "maxmemory_policy")
 	limit := infoField(memory, "maxmemory")
 	hasLimit := limit != "" && limit != "0"

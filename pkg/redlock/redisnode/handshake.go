@@ -45,12 +45,14 @@ func (n *Node) initialize(ctx context.Context, s *session, pipe pipeline) error 
 	server := pipe.Info(ctx, "server")
 	replication := pipe.Info(ctx, "replication")
 	memory := pipe.Info(ctx, "memory")
+
 	if err := pipe.exchange(ctx); err != nil {
 		return err
 	}
 	if selected != nil && selected.Err() != nil {
 		return &databaseError{n.addr.DB, selected.Err()}
 	}
+
 	s.eligibility = parseEligibility(server.Val(), replication.Val(), memory.Val())
 	if !s.eligibility.known {
 		return s.readHello(ctx, pipe)

@@ -87,17 +87,20 @@ func (n *Node) write(s *session, m message) bool {
 			return false
 		}
 	}
+
 	unsent := len(s.buffer)
 	s.buffer = s.encodeMessage(s.buffer, &m)
 	m.serverID = s.serverID
 	m.inQuarantine = !s.mayGrant(&m.call.req)
 	m.size = len(s.buffer) - unsent
+
 	switch {
 	case len(s.unanswered)+1 < batchFrom:
 		s.writeBuffer()
 	case unsent == 0: // the first message of a batch; the later ones only join the buffer
 		n.background.Go(func() { n.writeBatch(s) })
 	}
+
 	m.sent = time.Now() // after the write: a CPU limit may have stopped this process before
 	m.giveUpAt = m.sent.Add(m.replyTime(n.cfg.NodeTimeout))
 	s.unanswered = append(s.unanswered, m)

@@ -156,6 +156,7 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dialsItself := cfg.Client == nil && cfg.Dial == nil && cfg.DialTimeout == 0
 	n.patient = n.addr.TLS && dialsItself && seesAcknowledgements
 	if err := n.cfg.complete(n.addr); err != nil {
@@ -165,6 +166,7 @@ func New(cfg Config) (*Node, error) {
 		n.warnAboutSetup("the lock does not run the client's OnConnect, so it may use another database or user",
 			"database", n.addr.DB, "hint", onConnectHint)
 	}
+
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.eligibility.Store(&eligibility{})
 	w := newWorker(n)
@@ -201,6 +203,7 @@ func (c *Config) complete(addr Address) error {
 			*d.value = d.usual
 		}
 	}
+
 	if c.Name == "" {
 		c.Name = addr.String()
 	}
@@ -277,6 +280,7 @@ func (n *Node) submit(c call, now time.Time) error {
 	if err := checkRequest(c.req); err != nil {
 		return n.nodeError(redlock.KindOther, "", notExecutedError{err})
 	}
+
 	m := message{call: c}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -286,6 +290,7 @@ func (n *Node) submit(c call, now time.Time) error {
 	if n.patient && c.req.HeldFor > 0 {
 		n.noteRenewal(&c.req, now)
 	}
+
 	// The request must not pass queued ones: a release would then come before its take (rule 12).
 	writable := n.session != nil && n.session.mayWrite()
 	if writable && len(n.queue) == 0 {
@@ -296,6 +301,7 @@ func (n *Node) submit(c call, now time.Time) error {
 			return nil
 		}
 	}
+
 	if len(n.queue) >= maxQueue {
 		return n.nodeError(redlock.KindTimeout, "the server answers more slowly than requests arrive: check its load",
 			notExecutedError{fmt.Errorf("%d requests are waiting", maxQueue)})
@@ -336,9 +342,11 @@ func (n *Node) flush() (rejected []unsent) {
 	if s.stall != nil && s.broken == nil { // after a break, requests wait for the next connection
 		return n.refuseDuringStall(s)
 	}
+
 	if again := s.popResends(); again != nil {
 		n.queue = append(again, n.queue...)
 	}
+
 	now := time.Now()
 	done := 0
 	for ; done < len(n.queue) && s.mayWrite(); done++ {

@@ -18,6 +18,7 @@ func (n *Node) readReplies(s *session) {
 	defer close(s.readerDone)
 	n.watch.see(s.identity())
 	err := n.handleReplies(s, bufio.NewReader(replyReader{n, s}))
+
 	n.mu.Lock()
 	n.session = nil
 	if s.broken != nil {
@@ -31,6 +32,7 @@ func (n *Node) readReplies(s *session) {
 	s.unanswered = nil
 	s.endStall()
 	n.mu.Unlock()
+
 	s.close()
 	for i := range unanswered {
 		if m := &unanswered[i]; !m.hasFailed() {
@@ -140,6 +142,7 @@ func (n *Node) deliver(s *session, m *message, v any, err error) error {
 		m.onReply(v, err)
 		return nil
 	}
+
 	var reply redlock.Reply
 	if err == nil {
 		reply, err = decode(v)
@@ -148,6 +151,7 @@ func (n *Node) deliver(s *session, m *message, v any, err error) error {
 		reply.ServerID = m.serverID
 		reply.InQuarantine = m.inQuarantine
 	}
+
 	if err != nil {
 		failed := n.requestError(err)
 		m.call.done(redlock.Reply{}, failed)
@@ -156,12 +160,14 @@ func (n *Node) deliver(s *session, m *message, v any, err error) error {
 		}
 		return n.logRefusal(failed, err)
 	}
+
 	reply.KnownFor = n.watch.see(reply.ServerID)
 	reply.NoInfo = s.runID == ""
 	if reply.Outcome == redlock.Released || reply.Outcome == redlock.Gone {
 		n.logNoPublish(reply.Owner)
 		reply.Owner = ""
 	}
+
 	m.call.done(reply, nil)
 	n.logRecovery(&m.call, reply)
 	return nil

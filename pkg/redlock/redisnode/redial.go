@@ -92,11 +92,13 @@ func (w *worker) endAttempt(r dialResult) error {
 	if r.err == nil {
 		n.setEligibility(r.s.eligibility)
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	ended := n.attempt
 	n.attempt = nil
 	defer ended.cancel(nil)
+
 	// The attempt may have succeeded just before Reconnect, and at the old server.
 	if reason := context.Cause(ended.ctx); wantsNewConnection(reason) {
 		if r.err == nil {
@@ -107,6 +109,7 @@ func (w *worker) endAttempt(r dialResult) error {
 	if r.err != nil {
 		return r.err
 	}
+
 	r.s.answersLate = ended.late
 	n.session = r.s
 	return nil
@@ -121,6 +124,7 @@ func (w *worker) connected(r dialResult) {
 		w.connect()
 		return
 	}
+
 	defer w.endConnecting()
 	w.tries++
 	if err != nil {
@@ -129,6 +133,7 @@ func (w *worker) connected(r dialResult) {
 		w.noteDialError(err)
 		return
 	}
+
 	w.session = r.s
 	w.dialErr = nil
 	w.lastErr = nil
@@ -137,6 +142,7 @@ func (w *worker) connected(r dialResult) {
 	if r.s.runID == "" {
 		w.idle.Reset(keepAliveAfter)
 	}
+
 	if w.loggedKind != "" {
 		w.loggedKind = ""
 		w.n.cfg.Log.Info("Redis node answers again", "node", w.n.Name())

@@ -79,6 +79,7 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 	if req.Fresh && !withIdentity && s.canClaim(req) {
 		return s.encodeClaim(b, req)
 	}
+
 	keys := append(make([]string, 0, 3), req.Keys.Lock)
 	if req.Keys.Fence != "" {
 		keys = append(keys, req.Keys.Fence)
@@ -91,12 +92,14 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 		keys = append(keys, req.Keys.Run)
 		size += 2 // the ARGV of run.lua
 	}
+
 	command, script := s.script(run, eval, withIdentity)
 	b = appendString(appendString(appendArray(b, size+len(keys)), command), script)
 	b = appendInt(b, int64(len(keys)))
 	for _, key := range keys {
 		b = appendString(b, key)
 	}
+
 	if req.Op == redlock.OpRelease && req.Announce {
 		b = appendString(b, "announce")
 	} else {
@@ -111,6 +114,7 @@ func (s *session) encode(b []byte, req *redlock.Request, eval bool) []byte {
 	b = appendString(b, req.Keys.Channel)
 	b = appendString(b, req.Notice)
 	b = appendInt(b, milliseconds(req.FenceLife))
+
 	if withIdentity {
 		b = appendString(b, req.MatureServerID)
 		b = appendFlag(b, req.Unseen)
@@ -202,6 +206,7 @@ func decode(v any) (redlock.Reply, error) {
 			list = list[1:]
 		}
 	}
+
 	if !ok || len(list) < 3 {
 		return redlock.Reply{}, fmt.Errorf("%w: %v", errUnexpectedReply, v)
 	}
@@ -210,6 +215,7 @@ func decode(v any) (redlock.Reply, error) {
 		msg, _ := list[2].(string)
 		return redlock.Reply{}, &scriptError{key: key, msg: msg}
 	}
+
 	d := decoder{list: list}
 	reply := redlock.Reply{
 		Outcome: redlock.Outcome(d.number(0)), //nolint:gosec // 1 to 7
@@ -224,6 +230,7 @@ func decode(v any) (redlock.Reply, error) {
 	if len(list) > 5 {
 		d.identity(&reply, list[5])
 	}
+
 	if d.bad {
 		return redlock.Reply{}, fmt.Errorf("%w: %v", errUnexpectedReply, v)
 	}

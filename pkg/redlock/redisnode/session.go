@@ -52,12 +52,14 @@ func (n *Node) newSession(ctx context.Context, onLate func()) (*session, error) 
 		return nil, err
 	}
 	s.stopAutoClose = context.AfterFunc(n.ctx, l.close)
+
 	// The DNS has failed, so this is the last known address, which another server may have now.
 	if l.unresolved != nil && s.serverID != n.known.Load().serverID {
 		s.close()
 		return nil, l.unresolved
 	}
 	n.remember(s)
+
 	if err := l.stream.SetDeadline(time.Time{}); err != nil { // clears the deadline of the handshake
 		s.close()
 		return nil, err
@@ -66,6 +68,7 @@ func (n *Node) newSession(ctx context.Context, onLate func()) (*session, error) 
 	if s.rawConn == nil {
 		s.writeTimeout = n.cfg.NodeTimeout
 	}
+
 	s.connectedAt = time.Now()
 	s.lastSent = s.connectedAt
 	return s, nil

@@ -111,6 +111,7 @@ func (n *Node) leave(s *subscriber) {
 	s.mu.Lock()
 	s.deliver = nil
 	s.mu.Unlock()
+
 	n.listening.Lock()
 	defer n.listening.Unlock()
 	l := n.listener
@@ -119,11 +120,13 @@ func (n *Node) leave(s *subscriber) {
 	if len(rest) > 0 {
 		return
 	}
+
 	delete(l.subscribers, s.channel)
 	if l.conn == nil {
 		l.stopIfIdle()
 		return
 	}
+
 	l.conn.unsubscribe(s.channel)
 	if l.idle != nil {
 		l.idle.Stop()
@@ -219,6 +222,7 @@ func (l *listener) run(ctx context.Context) {
 			sleep(ctx, backoff(tries))
 			continue
 		}
+
 		answered, err := l.listen(ctx)
 		if answered {
 			tries = 0
@@ -227,6 +231,7 @@ func (l *listener) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		wait := backoff(max(tries, 1))
 		if l.n.isForbidden(err) {
 			wait = forbiddenRetry
@@ -321,10 +326,12 @@ func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err 
 	awaitingReply := true
 	askedAt := time.Now()
 	var retryAt time.Time // when to retry forbidden subscriptions
+
 	for {
 		if !retryAt.IsZero() && time.Now().After(retryAt) {
 			return answered, errRetryForbidden
 		}
+
 		msg, err := conn.receive(wait, timeout)
 		switch {
 		case err == nil:

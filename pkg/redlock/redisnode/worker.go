@@ -45,6 +45,7 @@ func stoppedTimer() *time.Timer {
 func (w *worker) run() {
 	defer close(w.n.stopped)
 	defer w.stop()
+
 	for {
 		select {
 		case <-w.n.ctx.Done():
@@ -64,6 +65,7 @@ func (w *worker) run() {
 		case <-w.idle.C:
 			w.keepAlive()
 		}
+
 		w.serve()
 	}
 }

@@ -206,11 +206,13 @@ func (s *Server) execute(req redlock.Request, connected time.Time) (redlock.Repl
 		}
 	}
 	s.handled[req.Op]++
+
 	uptime := s.now().Sub(s.startedAt).Truncate(time.Second) // Redis counts it in wall time too
 	matureByUptime := req.Unseen && uptime-time.Second >= req.Quarantine
 	mayGrant := req.Quarantine == 0 || req.MatureServerID == s.serverID() || matureByUptime
 	r := redlock.Reply{ServerID: s.serverID(), InQuarantine: !mayGrant, Uptime: uptime, Time: s.now().UnixMicro()}
 	r.KnownFor = min(time.Since(connected), time.Since(s.restarted))
+
 	value, left := s.get(req.Keys.Lock)
 	switch {
 	case req.Op == redlock.OpRelease:
@@ -231,6 +233,7 @@ func (s *Server) execute(req redlock.Request, connected time.Time) (redlock.Repl
 			r.PTTL = left.Truncate(time.Millisecond)
 		}
 	}
+
 	r.Fence = s.fences[req.Keys.Fence]
 	if req.Keys.Run != "" && req.Op != redlock.OpRelease {
 		if req.Record != "" && (r.Outcome == redlock.Taken || r.Outcome == redlock.Extended) {

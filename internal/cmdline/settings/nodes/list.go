@@ -35,6 +35,7 @@ func ParseList(texts []string) ([]Node, error) {
 	if len(entries) > redlock.MaxNodes {
 		return nil, &redisnode.AddressError{Reason: redlock.CheckNodeCount(len(entries)).Error()}
 	}
+
 	var nodes []Node
 	for i := range entries {
 		node, err := parseNode(withWholePassword(entries[i:]))

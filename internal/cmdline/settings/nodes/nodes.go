@@ -75,6 +75,7 @@ func (r *Settings) Complete(f *settings.Flags) (warnings []string, err error) {
 		}
 		return nil, err
 	}
+
 	r.Ignored = nil
 	for _, flag := range append(r.Credentials.flags(), r.TLS.flags()...) {
 		ignored, err := flag.complete(f, r.Nodes)
@@ -83,11 +84,13 @@ func (r *Settings) Complete(f *settings.Flags) (warnings []string, err error) {
 		}
 		r.Ignored = append(r.Ignored, ignored...)
 	}
+
 	for _, node := range r.Nodes {
 		if err := r.Credentials.check(f, node); err != nil {
 			return nil, err
 		}
 	}
+
 	r.Ignored = append(r.Ignored, r.Credentials.warnings(r.Nodes)...)
 	return append(r.warnings(), r.Ignored...), r.TLS.check(f, r.Nodes)
 }
