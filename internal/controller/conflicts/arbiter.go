@@ -78,11 +78,10 @@ func bySeniority(a, b contender) int {
 		cmp.Compare(a.UID, b.UID))
 }
 
-// pauses reports whether this Pod is a reason to pause the other one. Two Pods of older releases
-// stay as they are, because an upgrade must not stop a working holder. A Pod that has not run never
-// pauses one that has. Users can give any Pod the sidecar's labels and flags, so a Pod of another
-// namespace counts only if it may use the quorum. Such Pods still run after an upgrade, until a
-// rollout replaces them.
+// pauses reports whether this Pod is a reason to pause the other one. Two Pods from before an
+// upgrade stay as they are, because the upgrade must not stop a working holder. A Pod that has not
+// run never pauses one that has. Users can give any Pod the sidecar's labels and flags, so a Pod of
+// another namespace counts only if it may use the quorum.
 func (c contender) pauses(other contender, mayUse func(namespace, quorum string) bool) bool {
 	bothFromOlderReleases := !c.checked && !other.checked
 	onlyOtherHasRun := c.claim < hasRun && other.claim >= hasRun

@@ -35,7 +35,7 @@ type Commands struct {
 	connections []connection
 	// lifelines has each older podlease exec that runs a command. Such a program does not know
 	// permits. Instead, it keeps a request open for as long as its command lives. "Mixed versions" in
-	// docs/architecture.md says when the two meet.
+	// docs/architecture.md says when it meets this sidecar.
 	lifelines []string
 }
 

@@ -54,8 +54,8 @@ const (
 	ActiveSince  = Prefix + "active-since"  // sidecar -> controller, tool, sidecar
 	Lowered      = Prefix + "lowered"       // controller -> sidecar, controller
 	Reason       = Prefix + "reason"        // sidecar -> tool
-	Unready      = Prefix + "unready"       // controller -> sidecar
-	EarlyExit    = Prefix + "early-exit"    // controller -> sidecar
+	Unready      = Prefix + "unready"       // controller -> sidecar, controller
+	EarlyExit    = Prefix + "early-exit"    // controller -> sidecar, controller
 
 	PriorityLimit = Prefix + "priority-limit" // controller -> sidecar, controller
 	SavedPriority = Prefix + "saved-priority" // controller -> controller
