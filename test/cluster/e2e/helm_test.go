@@ -4,16 +4,19 @@ import (
 	"context"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -60,6 +63,9 @@ var _ = Describe("The packaged chart", Label("helm"), ownCluster, func() {
 	It("has values for production, with which Redis has three machines and accepts only TLS", specOfProduction,
 		SpecTimeout(3*timeout))
 
+	It("refuses to close the port of running sidecars, and the runbook repairs a rollback that does", specOfClosedPort,
+		SpecTimeout(6*timeout))
+
 	DescribeTable("lets no Pod of a parent chart start without its sidecar", specOfParent,
 		Entry("when Helm 3 installs it under a long name", "helm", strings.Repeat("r", 53), false, SpecTimeout(2*timeout)),
 		Entry("when Helm 4 adds it in an upgrade", "helm4", "shop", true, SpecTimeout(2*timeout)),
@@ -86,6 +92,46 @@ func specOfProduction(ctx context.Context) {
 	w.waitReply(ctx, true)
 	Expect(helm(ctx, "test", "podlease")).To(MatchRegexp(`Phase: +Succeeded`))
 	Expect(fieldOfRedisPods(ctx, "status.containerStatuses[0].restartCount")).To(HaveEach("0"))
+}
+
+func specOfClosedPort(ctx context.Context) {
+	tool, w := buildTool(ctx), workload{"shop", "orders"}
+	doctor := func() string {
+		output, _ := exec.CommandContext(ctx, tool, "doctor").CombinedOutput() // the caller checks the findings
+		return string(output)
+	}
+	replaceRedisAtOnce := func() {
+		reconfigured(ctx)
+		killRedis(ctx)
+		rolledOut(ctx, redisNodes)
+	}
+
+	By("TLS before the first workload")
+	install(ctx, quickRedis...)
+	helm(ctx, append(installArgs(quickRedis...), "--values", chart+"/values-production.yaml")...)
+	replaceRedisAtOnce()
+	newNamespace(ctx, w.namespace)
+	w.deploy(ctx, 2, "inject", "true")
+	w.serve(ctx)
+	w.waitReply(ctx, true)
+
+	By("an upgrade without the file of values")
+	Expect(testcluster.Run(ctx, "", "helm", installArgs(quickRedis...)...)).Error().
+		To(MatchError(ContainSubstring("--reuse-values")))
+
+	By("a rollback to the revision without TLS")
+	helm(ctx, "rollback", "podlease", "1")
+	replaceRedisAtOnce()
+	Eventually(doctor).WithContext(ctx).WithTimeout(timeout).WithPolling(time.Second).Should(And(
+		ContainSubstring("no-active-pod"), ContainSubstring("redis-port-closed"), Not(ContainSubstring("redis-node-down"))))
+	follow(ctx, "docs/runbook.md", "Redis port closed")
+	rolledOut(ctx, redisNodes)
+	w.waitReply(ctx, true)
+
+	follow(ctx, "docs/redis.md", "Turn TLS off")
+	w.waitRunning(ctx, 3)
+	w.waitReply(ctx, true)
+	Expect(doctor()).NotTo(ContainSubstring("redis-port-closed"))
 }
 
 func specOfParent(ctx context.Context, program, release string, addedLater bool) {
