@@ -54,6 +54,7 @@ func prose(text string) string {
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
 func TestLinksHaveATarget(t *testing.T) {
+	headings := map[string]map[string]bool{} // by page
 	for _, document := range documents(t) {
 		for _, m := range link.FindAllStringSubmatch(prose(read(t, document)), -1) {
 			if strings.Contains(m[1], "://") || strings.HasPrefix(m[1], "mailto:") {
@@ -68,7 +69,10 @@ func TestLinksHaveATarget(t *testing.T) {
 				t.Errorf("%s: link %s: %v", document, m[1], err)
 				continue
 			}
-			if anchor != "" && !anchors(read(t, target))[anchor] {
+			if anchor != "" && headings[target] == nil {
+				headings[target] = anchors(read(t, target))
+			}
+			if anchor != "" && !headings[target][anchor] {
 				t.Errorf("%s: link %s: the target has no such heading", document, m[1])
 			}
 		}

@@ -24,10 +24,11 @@ func TestFiguresFollowFromTheDefaults(t *testing.T) {
 		"docs/recipes.md": {l.StopBudget},
 		"docs/quorum.md":  {l.Quarantine},
 		"docs/guarantees.md": {
-			l.TTL, l.RenewInterval, l.StopBudget, l.NodeTimeout, l.Quarantine, active, l.RenewInterval + l.NodeTimeout,
+			l.TTL, l.RenewInterval, l.StopBudget, l.NodeTimeout, l.Quarantine,
 		},
 		"docs/reference/faults.md": {
 			l.TTL, l.TTL - l.RenewInterval, active, active - l.RenewInterval, l.StopBudget, l.Quarantine, 3 * l.RenewInterval,
+			l.RenewInterval + l.NodeTimeout,
 		},
 		"docs/timeline.md": {
 			l.TTL, l.RenewInterval, l.TTL - l.RenewInterval, l.StopBudget, stop.Signal, stop.Kill, deadline, stop.Reset - active,
