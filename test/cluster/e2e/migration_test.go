@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/markdown"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -30,6 +32,7 @@ var _ = Describe("A migration by the manual", Label("apps"), ownCluster, Ordered
 		together(
 			story{"migrate-deployment", "keeps the old version of a Deployment from the data", migrates("Deployment")},
 			story{"migrate-statefulset", "keeps the old version of a StatefulSet from the data", migrates("StatefulSet")},
+			story{"migrate-firewall", "finishes although the API server reaches no sidecar", migratesBehindFirewall},
 		)
 	})
 })
@@ -50,26 +53,60 @@ spec:
       - {name: app, image: "busybox:1.37", command: [sh, -c, %q]}
 `
 
-func migrates(kind string) func(*app) {
-	const (
-		slowToStop = `n=25; trap d=1 TERM; while [ $n -gt 0 ]; do echo step old; sleep 0.2; n=$((n - d)); done`
-		broken     = `exit 7` // in a rollout, it would bring the old version back
-	)
-	return func(a *app) {
-		a.write("orders.yaml", fmt.Sprintf(migratedWorkload, kind, slowToStop))
-		a.kubectl("apply", "-f", filepath.Join(a.dir, "orders.yaml"))
-		a.kubectl("rollout", "status", kind+"/orders", "--timeout=2m")
-		old := a.record()
-		old.worker()
+// deployOldVersion returns when the app works.
+func (a *app) deployOldVersion(kind string) *logs {
+	const slowToStop = `n=25; trap d=1 TERM; while [ $n -gt 0 ]; do echo step old; sleep 0.2; n=$((n - d)); done`
+	a.write("orders.yaml", fmt.Sprintf(migratedWorkload, kind, slowToStop))
+	a.kubectl("apply", "-f", filepath.Join(a.dir, "orders.yaml"))
+	a.kubectl("rollout", "status", kind+"/orders", "--timeout=2m")
+	old := a.record()
+	old.worker()
+	return old
+}
 
-		began := a.migrate(kind, "With the same version")
-		old.worker()
-		for _, e := range old.sorted() {
-			a.Expect(e.at).To(Or(BeTemporally("<", began), BeTemporally(">", began.Add(migrationTime))), e.pod)
+// migrateSameVersion expects that the app stops for the migration, and works again afterwards.
+func (a *app) migrateSameVersion(kind string, old *logs) (output string) {
+	began, output := a.migrate(kind, "With the same version")
+	old.worker()
+	for _, e := range old.sorted() {
+		a.Expect(e.at).To(Or(BeTemporally("<", began), BeTemporally(">", began.Add(migrationTime))), e.pod)
+	}
+	return output
+}
+
+func migratesBehindFirewall(a *app) {
+	old := a.deployOldVersion("Deployment")
+	apiServer, err := url.Parse(admin.Host)
+	a.Expect(err).NotTo(HaveOccurred())
+	places := a.kubectl("get", "pods", "--output=jsonpath={range .items[*]}{.spec.nodeName},{.status.podIP} {end}")
+	for place := range strings.FieldsSeq(places) {
+		node, address, _ := strings.Cut(place, ",")
+		rule := func(action string) {
+			_, err := testcluster.Run(context.WithoutCancel(a.ctx), "", string(cluster), "in", node, "iptables", "--wait=60",
+				action, "FORWARD", "-s", apiServer.Hostname(), "-d", address, "-p", "tcp", "--dport", "8484", "-j", "DROP")
+			a.Expect(err).NotTo(HaveOccurred())
 		}
+		rule("--insert")
+		defer rule("--delete")
+	}
+
+	output := a.migrateSameVersion("Deployment", old)
+	a.Expect(output).To(MatchRegexp(`waiting for pod .* firewall .* 8484`))
+	a.Expect(output).To(MatchRegexp(`warning: .* firewall .* 8484`))
+}
+
+func migrates(kind string) func(*app) {
+	const broken = `exit 7` // in a rollout, it would bring the old version back
+	return func(a *app) {
+		old := a.deployOldVersion(kind)
+		a.migrateSameVersion(kind, old)
+
+		// Like a Pod that its kubelet has evicted, this one stays at 0 replicas.
+		a.kubectl("run", "ended", "--labels=app=orders", "--image=busybox:1.37", "--restart=Never", "--", "-c", "exit 1")
+		a.kubectl("wait", "pod/ended", "--for=jsonpath={.status.phase}=Failed", "--timeout=2m")
 
 		a.write("orders.yaml", fmt.Sprintf(migratedWorkload, kind, broken))
-		began = a.migrate(kind, "With a new version")
+		began, _ := a.migrate(kind, "With a new version")
 		a.Eventually(func() []string {
 			return strings.Fields(a.kubectl("get", "pods", "--output=jsonpath={..exitCode}"))
 		}).Should(ContainElement("7"), "the new version has not run")
@@ -80,7 +117,7 @@ func migrates(kind string) func(*app) {
 const migrationTime = 3 * time.Second
 
 // migrate runs the manual's commands under a heading, and returns when their migration began.
-func (a *app) migrate(kind, heading string) time.Time {
+func (a *app) migrate(kind, heading string) (began time.Time, output string) {
 	manual, err := os.ReadFile("../../../docs/how-to/migrate.md")
 	a.Expect(err).NotTo(HaveOccurred())
 	a.write("migrate", fmt.Sprintf("#!/bin/sh\ntouch began && sleep %v\n", migrationTime.Seconds()))
@@ -100,5 +137,5 @@ func (a *app) migrate(kind, heading string) time.Time {
 	a.Expect(err).NotTo(HaveOccurred(), "%s", out)
 	mark, err := os.Stat(filepath.Join(a.dir, "began"))
 	a.Expect(err).NotTo(HaveOccurred())
-	return mark.ModTime()
+	return mark.ModTime(), string(out)
 }
