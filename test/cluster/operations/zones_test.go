@@ -3,9 +3,11 @@ package operations_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -116,12 +118,17 @@ func (r *run) gatherHolders() string {
 }
 
 func (r *run) powerOffZone(zone string) (end func()) {
-	var boots []func()
-	for machine := range zoneOf {
-		if zoneOf[machine] == zone {
-			boots = append(boots, r.breakMachine(machine, powerOff))
-		}
+	inZone := slices.DeleteFunc(slices.Sorted(maps.Keys(zoneOf)), func(m string) bool { return zoneOf[m] != zone })
+	boots := make([]func(), len(inZone))
+	var switches sync.WaitGroup
+	for i, machine := range inZone {
+		switches.Go(func() {
+			// On a busy host, the script needs seconds to kill the Pods. Their work in that time would hide the gap.
+			r.must("", script, "freeze", machine)
+			boots[i] = r.breakMachine(machine, powerOff)
+		})
 	}
+	switches.Wait()
 	return func() {
 		for _, boot := range boots {
 			boot()
