@@ -71,6 +71,7 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 	f.Enum(&o.mode, annotations.Auto, modes, settings.Flag{
 		Name: "mode", Usage: "the value of podlease.io/mode; auto chooses the likeliest, and says why",
 	})
+
 	f.Texts(&o.filenames, settings.Flag{
 		Name: "filename", Short: "f", Usage: "read this manifest instead of a cluster; you can repeat the flag",
 		Allowed: `a file with YAML documents or JSON, a directory, a URL, or "-" for standard input`,
@@ -82,6 +83,7 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 		Name: "namespace", Short: "n", Usage: "the namespace of the workload", Allowed: "the name of a namespace",
 		Default: "the manifest's, else the context's",
 	})
+
 	f.String(&o.wish.Container, "", settings.Flag{
 		Name: "container", Short: "c", Usage: "the container of the app",
 		Default: "the one that its name or flags suggest", Allowed: "the name of one of the Pod's containers",
@@ -99,6 +101,7 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 		Name: "accept", Usage: "add a standby although it has this part too; you can repeat the flag",
 		Allowed: "names that adopt has printed, with commas, such as container/migrate,volume/cache",
 	})
+
 	f.Bool(&o.wish.Check, false, settings.Flag{
 		Name: "check", Usage: "fail unless the workload uses podlease, no other workload of its chart has the same " +
 			"annotations, and podlease.io/command is the image's",
@@ -108,6 +111,7 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 			Name: "first-rollout", Usage: "recreate ends all old Pods first, and rolling lets them work beside the " +
 				"active one; auto keeps a worker's Pods apart, and a server's strategy",
 		})
+
 	o.addConnectionFlags(f)
 	addOutputFlag(f, &o.output)
 }
@@ -119,11 +123,13 @@ func (t *tool) adopt(ctx context.Context, flags *settings.Flags, o *adoptOptions
 	if key, _ := podsettings.Find(annotations.StopSignal); o.wish.StopSignal != "" && key.Check(o.wish.StopSignal) != nil {
 		return flags.Reject("stop-signal", o.wish.StopSignal, flags.Allowed("stop-signal"))
 	}
+
 	o.wish.FirstRollout = adopt.Rollout(o.method)
 	if o.mode != annotations.Auto {
 		o.wish.Mode = o.mode
 	}
 	o.wish.Accept = strings.Fields(strings.ReplaceAll(strings.Join(o.accepted, " "), ",", " "))
+
 	facts, err := o.facts(ctx, flags, args)
 	if err != nil {
 		return err
@@ -134,6 +140,7 @@ func (t *tool) adopt(ctx context.Context, flags *settings.Flags, o *adoptOptions
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	plan := adopt.Decide(facts, o.wish)
 	if err := write(t.Stdout, o.output, adoption{plan}); err != nil {
 		return err

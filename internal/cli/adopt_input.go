@@ -72,6 +72,7 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 	if err != nil {
 		return f, err
 	}
+
 	namespace := cmp.Or(o.Namespace, k.Namespace)
 	if f.Workload, err = k.Object(ctx, name.kind, namespace, name.name); err != nil {
 		return f, err
@@ -79,6 +80,7 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 	if f.Beside, err = k.Objects(ctx, cluster.Services, namespace); err != nil {
 		return f, err
 	}
+
 	skip := func(_ string, err error) { f.Unread = append(f.Unread, err) }
 	f.Beside = append(f.Beside, k.Surroundings(ctx, namespace, skip)...)
 	apps := appsv1.SchemeGroupVersion.WithResource
@@ -91,6 +93,7 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 			f.Unread = append(f.Unread, err)
 		}
 	}
+
 	if d, ok := f.Workload.(*appsv1.Deployment); ok {
 		rollouts, err := readRollouts(ctx, k, d)
 		f.Beside = append(f.Beside, rollouts...)
@@ -98,6 +101,7 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 			f.Unread = append(f.Unread, err)
 		}
 	}
+
 	f.Minor = k.Minor(ctx)
 	return f, nil
 }
@@ -193,10 +197,12 @@ func pickWorkload(objects []metav1.Object, name workloadName, namespace string) 
 		if !ok || name.skips(object) {
 			continue
 		}
+
 		names = append(names, w.Target())
 		if w.Namespace != "" {
 			names[len(names)-1] += " -n " + w.Namespace
 		}
+
 		switch {
 		case !name.matches(w):
 		case namespace == "" || w.Namespace == "" || w.Namespace == namespace:
@@ -206,6 +212,7 @@ func pickWorkload(objects []metav1.Object, name workloadName, namespace string) 
 				"helm template needs --namespace too", w.Kind, w.Name, w.Namespace, namespace)
 		}
 	}
+
 	switch {
 	case len(found) == 1:
 		return found[0], nil

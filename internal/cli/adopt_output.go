@@ -30,6 +30,7 @@ func (a adoption) writeTable(w io.Writer) error {
 	}
 	a.writeParts(w)
 	writeList(w, "Warnings:", a.Warnings)
+
 	stepsLackAnnotations := len(a.Blockers) > 0 || (a.Kind == "Job" && a.Helm == nil)
 	if stepsLackAnnotations && len(a.Annotations) > 0 {
 		fmt.Fprintln(w, "\nThe annotations of the Pod template:")
@@ -37,10 +38,12 @@ func (a adoption) writeTable(w io.Writer) error {
 			return err
 		}
 	}
+
 	writeList(w, "Solve this first, and run adopt again for the steps:", a.Blockers)
 	if len(a.Steps)+len(a.Optional)+len(a.Blockers) == 0 {
 		fmt.Fprintln(w, "\nThere is nothing to add.")
 	}
+
 	steps := "Steps, in this order. Stop if a command fails. Nothing has been changed yet."
 	optional := "Optional, afterwards:"
 	back := "The way back. Keep it, because adopt cannot know it after the steps."

@@ -59,18 +59,21 @@ func (t *tool) changeCommand(c *cobra.Command, change changeFunc, groups ...flag
 		}
 		return nil
 	}
+
 	var opt clusterOptions
 	groups = append(groups, &opt)
 	t.command(c, func(flags *settings.Flags) action {
 		for _, g := range groups {
 			g.addFlags(flags)
 		}
+
 		return func(ctx context.Context, args []string) error {
 			for _, g := range groups {
 				if err := g.check(flags); err != nil {
 					return err
 				}
 			}
+
 			outside := cmp.Or(c.Annotations[withoutCluster], "run podlease-sidecar "+c.Name()+" beside the sidecar")
 			k, err := connect(opt.Config, outside)
 			if err != nil {

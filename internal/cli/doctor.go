@@ -53,6 +53,7 @@ func (t *tool) doctorCommand() *cobra.Command {
 		),
 	}, func(flags *settings.Flags) action {
 		opt.addFlags(flags)
+
 		return func(ctx context.Context, _ []string) error {
 			d, err := opt.diagnose(ctx, flags, t.version)
 			if err != nil {

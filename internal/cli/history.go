@@ -81,6 +81,7 @@ func (h historyReport) writeTerms(w io.Writer) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	defer table.Flush()
 	fmt.Fprintln(table, "  POD\tMACHINE\tSTART\tEND\tCAUSE\tSIGKILL\tTHEN NONE ACTIVE")
+
 	var legend []string
 	for i, t := range h.Terms {
 		about := ""
@@ -90,6 +91,7 @@ func (h historyReport) writeTerms(w io.Writer) {
 			about = "~"
 			legend = append(legend, "~\tan approximate time, as a standby has seen it")
 		}
+
 		start := about + shortTime(t.Start.Time)
 		if t.StartedEarlier {
 			start = "before " + shortTime(t.Start.Time)
@@ -102,6 +104,7 @@ func (h historyReport) writeTerms(w io.Writer) {
 		if t.Killed != nil {
 			killed = map[bool]string{true: "yes", false: "no"}[*t.Killed]
 		}
+
 		var gap string
 		switch isLast := i == len(h.Terms)-1; {
 		case t.End.IsZero():
@@ -116,9 +119,11 @@ func (h historyReport) writeTerms(w io.Writer) {
 		default:
 			gap = "unknown"
 		}
+
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\n", plaintext.Escape(t.Holder), cmp.Or(t.Machine, "unknown"),
 			start, end, cmp.Or(plaintext.Escape(string(t.Cause)), "-"), killed, gap)
 	}
+
 	fmt.Fprintln(table)
 	slices.Sort(legend)
 	for _, line := range slices.Compact(legend) {

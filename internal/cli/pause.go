@@ -61,6 +61,7 @@ func (t *tool) pause(
 	if err != nil {
 		return err
 	}
+
 	var notRecorded error
 	for _, p := range pausesOf(candidates) {
 		notRecorded = cmp.Or(notRecorded, k.RecordPause(ctx, p.Namespace, p.Lock))
@@ -68,6 +69,7 @@ func (t *tool) pause(
 	if slices.ContainsFunc(candidates, func(c cluster.Candidate) bool { return c.Labels[annotations.Injected] == "" }) {
 		notRecorded = errors.New("the webhook does not inject these Pods: set " + annotations.Paused + " in their template")
 	}
+
 	// Pause the active Pod last. Otherwise a standby that is not paused yet would take over.
 	slices.SortStableFunc(candidates, func(a, b cluster.Candidate) int { return cmp.Compare(b.Label(), a.Label()) })
 	if err := t.setPaused(ctx, k, candidates, annotations.True, "paused"); err != nil {
@@ -76,6 +78,7 @@ func (t *tool) pause(
 	if notRecorded != nil {
 		fmt.Fprintf(t.Stderr, "warning: the pause ends when Kubernetes creates a new Pod: %v\n", notRecorded)
 	}
+
 	r := t.requestFor(k, scope, candidates[0])
 	r.Timeout = timeout
 	var assumed []string
@@ -90,6 +93,7 @@ func (t *tool) pause(
 			"container named podlease, and no firewall between the API server and the sidecar's port %s\n",
 			strings.Join(assumed, ", "), candidates[0].Port())
 	}
+
 	watched, err := r.WatchOthers(ctx, candidates)
 	shared := slices.ContainsFunc(candidates, cluster.Candidate.MayShareLock)
 	switch lock := candidates[0].Lock; {

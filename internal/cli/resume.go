@@ -88,11 +88,13 @@ func (t *tool) resumeWithoutPods(
 			Text: fmt.Sprintf("resume: %q is paused in several namespaces: set --namespace", missing.Name),
 		}
 	}
+
 	// Another workload of the lock may have Pods.
 	own := cluster.Scope{Namespace: found[0].Namespace}
 	if others, _ := k.Candidates(ctx, own.Namespace); found[0].HasPod(others) {
 		return t.resume(ctx, k, own, found[0].Lock)
 	}
+
 	if err := k.RemovePause(ctx, found[0].Namespace, found[0].Lock); err != nil {
 		return err
 	}

@@ -76,10 +76,12 @@ func (t *tool) root() *cobra.Command {
 	root.Flags().SetInterspersed(false) // the flags after an unknown command are not the root's
 	flags := settings.Of(root.Flags())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })
+
 	root.AddCommand(
 		t.adoptCommand(), t.statusCommand(), t.historyCommand(), t.doctorCommand(), t.stepDownCommand(),
 		t.pauseCommand(), t.resumeCommand(), t.execCommand(), t.demoCommand(), t.versionCommand(), t.installCommand(),
 	)
+
 	root.SetOut(t.Stdout) // before the commands for completion, which keep the output
 	root.SetErr(t.Stderr)
 	root.InitDefaultCompletionCmd()
@@ -122,10 +124,12 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 		c.Args = noArguments
 	}
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })
+
 	var helpAll bool
 	if flags.HasShortHelp() {
 		c.Flags().BoolVar(&helpAll, settings.HelpAllFlag, false, "print the help with a description of every flag")
 	}
+
 	c.SetUsageFunc(func(c *cobra.Command) error {
 		w := c.OutOrStderr()
 		fmt.Fprintf(w, "Usage:\n  %s\n\nExamples:\n%s\n", c.UseLine(), c.Example)
@@ -142,6 +146,7 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 		}
 		return nil
 	})
+
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if helpAll {
 			return c.Help()
@@ -151,6 +156,7 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 		}
 		return act(c.Context(), args)
 	}
+
 	for name, words := range flags.Words() {
 		complete := cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 		if err := c.RegisterFlagCompletionFunc(name, complete); err != nil {

@@ -79,12 +79,14 @@ func (t *tool) statusCommand() *cobra.Command {
 		flags.Duration(&opt.interval, 2*time.Second, settings.Flag{
 			Name: "interval", Usage: "the time between two outputs with --watch", Allowed: intervalAllowed,
 		})
+
 		flags.Group("In Kubernetes", "namespace", "all-namespaces", "context", "kubeconfig")
 		flags.Group("The output", "output", "watch", "interval")
 		flags.Group("Outside Kubernetes", "redis")
 		flags.RareGroup("Credentials", "username", "username-file", "password-file")
 		flags.RareGroup("TLS", "tls-ca-file", "tls-cert-file", "tls-key-file", "tls-server-name")
 		flags.RareGroup("Settings of the candidates", "key-prefix", "bare-key", "quarantine", "allow-unfit-nodes")
+
 		return func(ctx context.Context, args []string) error { return t.status(ctx, flags, &opt, args) }
 	})
 	return t.completeNames(c, &opt.clusterOptions)
@@ -104,11 +106,13 @@ func (t *tool) status(ctx context.Context, flags *settings.Flags, opt *statusOpt
 	if opt.interval < 100*time.Millisecond || opt.interval > time.Hour {
 		return flags.Reject("interval", opt.interval.String(), intervalAllowed)
 	}
+
 	collect, end, err := opt.source(flags, names)
 	if err != nil {
 		return err
 	}
 	defer end()
+
 	for {
 		err := t.show(ctx, opt, collect)
 		if !opt.watch {
@@ -117,6 +121,7 @@ func (t *tool) status(ctx context.Context, flags *settings.Flags, opt *statusOpt
 		if err != nil && ctx.Err() == nil {
 			fmt.Fprintf(t.Stderr, "podlease: %s\n", plaintext.Escape(err.Error()))
 		}
+
 		select {
 		case <-time.After(opt.interval):
 		case <-ctx.Done():
@@ -136,6 +141,7 @@ func (o *statusOptions) source(flags *settings.Flags, names []string) (
 				plaintext.Redact(name))}
 		}
 	}
+
 	if o.redis.Given() {
 		servers, err := o.open(flags)
 		if err != nil {
@@ -143,10 +149,12 @@ func (o *statusOptions) source(flags *settings.Flags, names []string) (
 		}
 		return func(ctx context.Context) (report, error) { return o.askRedis(ctx, servers, names) }, servers.Close, nil
 	}
+
 	if len(names) > 1 {
 		return nil, nil, &settings.Error{Text: fmt.Sprintf(
 			"status: %d arguments: want at most one, the name of a lock or workload such as shop/orders", len(names))}
 	}
+
 	k, err := connect(o.Config, "set --redis to "+flags.Allowed("redis"))
 	if err != nil {
 		return nil, nil, err

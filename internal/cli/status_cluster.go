@@ -32,8 +32,10 @@ func fromCluster(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, n
 	if err != nil && len(recorded) == 0 {
 		return nil, err
 	}
+
 	answers := k.Ask(ctx, candidates)
 	r := clusterReport{Locks: cluster.Locks(candidates, answers)}
+
 	for _, namespace := range cluster.Forbidden(candidates, answers) {
 		r.Notes = append(r.Notes, fmt.Sprintf("you have no permission to query the sidecars in namespace %s, so only "+
 			"the Pods' labels are known: ask an administrator for the right to get pods/proxy there", namespace))
@@ -50,6 +52,7 @@ func fromCluster(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, n
 			r.Notes = append(r.Notes, plaintext.Escape(found+": "+remedy))
 		}
 	}
+
 	if len(candidates) == 0 && len(recorded) == 0 {
 		r.Notes = append(r.Notes, "no Pod has podlease's sidecar here: choose another namespace with "+
 			"-n or -A, or set the annotation podlease.io/mode in the Pod template")
@@ -86,6 +89,7 @@ func holderOf(l cluster.Lock) string {
 	case l.Holder == "":
 		return fmt.Sprintf("holder unknown: %d of %d sidecars did not reply", l.Silent(), len(l.Candidates))
 	}
+
 	text := "held by " + plaintext.Escape(l.Holder)
 	if l.Since != nil {
 		text += fmt.Sprintf(" since %s (%s)",

@@ -93,12 +93,14 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *redischeck.Nodes,
 			return nil, err
 		}
 	}
+
 	if len(locks) == 0 {
 		var err error
 		if locks, err = servers.Locks(ctx, o.names); err != nil {
 			return nil, err
 		}
 	}
+
 	r := redisReport{Locks: []redisLock{}, allowIneligible: o.redis.AllowUnfit}
 	for _, lock := range locks {
 		l := redisLock{Lock: servers.Lock(ctx, o.names, lock, o.quarantine)}

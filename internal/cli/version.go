@@ -37,10 +37,12 @@ func (t *tool) versionCommand() *cobra.Command {
 	}, func(flags *settings.Flags) action {
 		opt.addConnectionFlags(flags)
 		flags.Bool(&clientOnly, false, settings.Flag{Name: "client", Usage: "do not ask a cluster"})
+
 		return func(ctx context.Context, _ []string) error {
 			if _, err := fmt.Fprint(t.Stdout, t.versionText()); err != nil || clientOnly {
 				return err
 			}
+
 			err := t.printClusterVersions(ctx, opt.Config)
 			if err != nil && !errors.Is(err, cluster.ErrNoCluster) {
 				fmt.Fprintf(t.Stderr, "warning: not all versions in the cluster are known: %s\n", plaintext.Escape(err.Error()))

@@ -95,6 +95,7 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 	hasService := len(w.Services(c)) > 0
 	needed := c.NeededPorts(w.Outline)
+
 	for _, r := range w.Routes {
 		var forClients []string
 		for _, port := range needed {
@@ -107,6 +108,7 @@ func (w Workload) forwardHints(c Cluster) (out []podplan.Finding) {
 				"in Istio, list %[3]d in a headless Service, or the hop between Pods is clear text",
 				strings.Join(forClients, " and "), w.Kind, r.Peer),
 			"the name %q now means the forwarder's port %d", r.Name, r.Listen)...)
+
 		if hasService || r.Sharing == podplan.Shared {
 			continue
 		}

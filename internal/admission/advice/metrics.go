@@ -25,6 +25,7 @@ func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
 	if scrape == "false" {
 		return nil
 	}
+
 	for _, r := range w.Routes {
 		key := scrapePortKey
 		if port == "" && scrape == "true" {
@@ -32,6 +33,7 @@ func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
 		} else if !slices.Contains([]string{r.Name, strconv.Itoa(int(r.App)), strconv.Itoa(int(r.Listen))}, port) {
 			continue
 		}
+
 		other := fmt.Sprintf("port %d", r.App)
 		number := r.Listen
 		if r.Sharing.Tried() {

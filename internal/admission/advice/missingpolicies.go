@@ -26,6 +26,7 @@ func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 	ownPods := []networkingv1.NetworkPolicyPeer{{PodSelector: &own}}
 	active := c.endpoint(w.Pod, annotations.RoleActive)
 	standby := c.endpoint(w.Pod, annotations.RoleStandby)
+
 	missing := newPolicies{workload: w, present: c.Policies}
 	for _, port := range c.NeededPorts(w.Outline) {
 		if port.Peer {
@@ -37,6 +38,7 @@ func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 			}
 			continue
 		}
+
 		for _, r := range c.lostRules(w.Outline, port) {
 			switch {
 			case r.direction == ingress:

@@ -87,9 +87,11 @@ func (w Workload) scrapedInStandby(m *Monitor, c Cluster, role string) (ports []
 			}
 		}
 	}
+
 	if matches(&m.Spec.Selector, c.endpoint(w.Pod, annotations.RoleStandby).Labels) {
 		add(m.Spec.PodMetricsEndpoints, inPod)
 	}
+
 	for _, s := range w.Services(c) {
 		names := portNames{}
 		for _, p := range s.Spec.Ports { // Prometheus dials the target, also of a headless Service

@@ -106,11 +106,13 @@ func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.F
 	allows := func(number int32, names portNames) bool {
 		return slices.ContainsFunc(rulesOf(ingress, policies...), func(r rule) bool { return r.covers(number, names) })
 	}
+
 	route := port.Route
 	where := fmt.Sprintf("port %d", port.Number)
 	if len(port.Services) > 0 {
 		where += fmt.Sprintf(", to which Service %s leads", port.Services[0].Name)
 	}
+
 	// A headless Service may exist only to give the Pods their names.
 	hasClients := slices.ContainsFunc(port.Services, func(s *corev1.Service) bool { return !isHeadless(s) })
 	closed := hasClients && len(policies) > 0 && !allows(port.Number, injectedNames(o))
@@ -122,6 +124,7 @@ func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.F
 		out = podplan.Found(podplan.PolicyOmitsPort, "if the app has clients, allow them at that port",
 			"no NetworkPolicy allows %s", where)
 	}
+
 	for _, r := range c.lostRules(o, port) {
 		if closed && r.direction == ingress {
 			continue

@@ -136,6 +136,7 @@ func (w Workload) quotas(c Cluster, plain, injected *corev1.Pod) (out []podplan.
 		if len(q.Spec.Scopes) > 0 || q.Spec.ScopeSelector != nil {
 			continue
 		}
+
 		for _, key := range slices.Sorted(maps.Keys(q.Spec.Hard)) {
 			name, without := chargeOf(plain, key)
 			_, with := chargeOf(injected, key)
@@ -144,6 +145,7 @@ func (w Workload) quotas(c Cluster, plain, injected *corev1.Pod) (out []podplan.
 			free.Sub(q.Status.Used[key])
 			all := with.DeepCopy()
 			all.Mul(int64(w.Replicas))
+
 			var room string
 			switch {
 			case with.Cmp(without) == 0:
@@ -155,6 +157,7 @@ func (w Workload) quotas(c Cluster, plain, injected *corev1.Pod) (out []podplan.
 			default:
 				continue
 			}
+
 			out = append(out, podplan.Found(podplan.QuotaTooSmall, resize(name, "the quota", addedTo(injected)...),
 				"ResourceQuota %s %s: podlease's containers raise each Pod from %s to %s", q.Name, room, &without, &with)...)
 		}

@@ -45,12 +45,14 @@ func (w Workload) gatedUpdate(c Cluster) []podplan.Finding {
 	if !w.gated() || w.checkReadiness() != nil || w.updatedByHand() {
 		return nil
 	}
+
 	with := fmt.Sprintf("with %s: %q, only one of %d Pods is Ready", annotations.Readiness,
 		w.Template.Annotations[annotations.Readiness], w.Replicas)
 	ungated := fmt.Sprintf("%s: %q and a Service that selects %s: %s; "+
 		"Argo CD needs the health check in docs/platforms.md#readiness-gated-workloads",
 		annotations.Readiness, annotations.ReadinessParticipating, c.roleLabel(), annotations.RoleActive)
 	const timesOut = "%s, so an update replaces all Pods, but `kubectl rollout status` and `helm --wait` time out"
+
 	switch {
 	case w.StatefulSet != nil && w.Replicas > 2 && c.Minor < parallelUpdatesMinor:
 		return podplan.Found(podplan.UpdateStalls,

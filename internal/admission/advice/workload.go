@@ -103,11 +103,13 @@ func AsWorkload(object any) (w Workload, ok bool) {
 	default:
 		return Workload{}, false
 	}
+
 	if count != nil {
 		w.Replicas = *count
 		w.NamesReplicas = true
 		w.WantedPods = *count
 	}
+
 	w.Namespace = w.Object.GetNamespace()
 	w.Name = w.Object.GetName()
 	w.Outline = podplan.OutlineOf(w.pod())

@@ -40,6 +40,7 @@ func (i *injector) forwarder() corev1.Container {
 	if level := i.Set.Value(annotations.LogLevel); level != "" {
 		c.Args = append(c.Args, "--log-level="+level)
 	}
+
 	var shared []string // ports at which a standby's forwarder also takes the app's own number (rule 27)
 	for _, r := range i.Routes {
 		if r.Sharing.Tried() {
@@ -48,6 +49,7 @@ func (i *injector) forwarder() corev1.Container {
 		c.Args = append(c.Args, flagOf(r))
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: r.Peer, Protocol: corev1.ProtocolTCP})
 	}
+
 	if len(shared) > 0 { // an older forwarder ignores a variable, but would refuse the flag
 		c.Env = append(c.Env, corev1.EnvVar{Name: variables.SharedPorts, Value: strings.Join(shared, ",")},
 			fromField(variables.PodIPs, "status.podIPs"))

@@ -56,6 +56,7 @@ func probeThroughIstio(pod *corev1.Pod, c *corev1.Container) {
 	if proxy == nil || pod.Annotations["sidecar.istio.io/rewriteAppHTTPProbers"] == "false" {
 		return
 	}
+
 	var byPath map[string]json.RawMessage
 	if json.Unmarshal(jsonVariable(proxy, istioProbes), &byPath) != nil || byPath == nil {
 		return
@@ -64,6 +65,7 @@ func probeThroughIstio(pod *corev1.Pod, c *corev1.Container) {
 	if !known {
 		return
 	}
+
 	for kind, p := range map[string]*corev1.Probe{
 		"startupz": c.StartupProbe, "readyz": c.ReadinessProbe, "livez": c.LivenessProbe,
 	} {
@@ -75,6 +77,7 @@ func probeThroughIstio(pod *corev1.Pod, c *corev1.Container) {
 		p.HTTPGet.Path = path
 		p.HTTPGet.Port = port
 	}
+
 	variable := corev1.EnvVar{Name: istioProbes, Value: string(mustJSON(byPath))}
 	others := slices.DeleteFunc(proxy.Env, func(e corev1.EnvVar) bool { return e.Name == istioProbes })
 	proxy.Env = slices.Insert(others, 0, variable) // the same place in each call

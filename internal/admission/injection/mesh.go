@@ -160,6 +160,7 @@ func MeshFindings(pod *corev1.Pod, services ...*corev1.Service) []podplan.Findin
 			"if container %s belongs to a mesh with strict mTLS, podlease status and direct probes cannot reach the sidecar",
 			r.container)
 	}
+
 	sidecar := podview.Named(pod.Spec.InitContainers, podview.ContainerName)
 	runsAsProxy := r.user != 0 && r.user == userOf(sidecar)
 	if r.startsLate && !runsAsProxy {
@@ -168,6 +169,7 @@ func MeshFindings(pod *corev1.Pod, services ...*corev1.Service) []podplan.Findin
 			"if container %s sends outbound connections through a proxy, a deleted Pod cannot release its lease",
 			r.container)...)
 	}
+
 	if r.container == "" {
 		return out
 	}

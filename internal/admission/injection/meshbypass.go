@@ -54,9 +54,11 @@ func (i *injector) adaptToMesh(c *corev1.Container) {
 	if !i.meshBypass && i.redirect.excludes(i.Pod, strconv.Itoa(int(i.Set.HTTPPort))) {
 		return // the user has set up the mesh for podlease
 	}
+
 	if c.Name == podview.ContainerName && i.runsAsProxy() {
 		c.SecurityContext.RunAsUser = new(i.redirect.user)
 	}
+
 	// The proxy starts only after the startup probe has passed, and that probe may need the proxy.
 	if i.redirect.startsLate {
 		c.StartupProbe = nil
@@ -64,6 +66,7 @@ func (i *injector) adaptToMesh(c *corev1.Container) {
 			c.LivenessProbe.InitialDelaySeconds = startSeconds
 		}
 	}
+
 	if c.Name != podview.ContainerName || i.redirect.proxy != istioProxy {
 		return
 	}

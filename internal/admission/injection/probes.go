@@ -24,6 +24,7 @@ func (i *injector) wrapProbes() {
 	if i.App.ReadinessProbe != nil {
 		appStart += app.Lag()
 	}
+
 	for _, c := range i.ownContainers() {
 		// The kubelet counts the time to start from the start of the container, but on a standby the
 		// command starts much later.
@@ -33,15 +34,18 @@ func (i *injector) wrapProbes() {
 			liveness += appStart
 			startup = liveness
 		}
+
 		i.wrapProbe(c, c.LivenessProbe, graceFlag(liveness))
 		i.wrapProbe(c, c.StartupProbe, graceFlag(startup)) // only the readiness probe lacks this flag
 		i.wrapReadiness(c)
+
 		runsTool := wrapped(c.StartupProbe) || wrapped(c.ReadinessProbe) || wrapped(c.LivenessProbe)
 		if c != i.App && runsTool {
 			defaultVariable(c, variables.RoleFrom, i.url())
 			mountTool(c)
 		}
 	}
+
 	i.stayReadyDuringStart()
 }
 
@@ -81,6 +85,7 @@ func (i *injector) wrapReadiness(c *corev1.Container) {
 			startup = words[slices.Index(words, "--")+1:]
 		}
 	}
+
 	if len(startup) > 0 && c.ReadinessProbe == nil { // a probe that passes by itself
 		c.ReadinessProbe = &corev1.Probe{
 			ProbeHandler:   corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{podview.ToolPath, "version"}}},
@@ -88,11 +93,13 @@ func (i *injector) wrapReadiness(c *corev1.Container) {
 			TimeoutSeconds: 1, SuccessThreshold: 1, FailureThreshold: 3,
 		}
 	}
+
 	wrappedEarlier := wrapped(c.ReadinessProbe)
 	i.wrapProbe(c, c.ReadinessProbe)
 	if !wrapped(c.ReadinessProbe) {
 		return
 	}
+
 	defaultVariable(c, variables.ReportTo, fmt.Sprintf("http://127.0.0.1:%d", i.Set.HTTPPort+1))
 	defaultVariable(c, variables.Container, c.Name)
 	if len(startup) > 0 {

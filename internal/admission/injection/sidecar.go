@@ -44,6 +44,7 @@ func (i *injector) sidecar() corev1.Container {
 		TerminationMessagePath:   corev1.TerminationMessagePathDefault,
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 	}
+
 	if i.Set.OnLoss == annotations.OnLossRestart {
 		c.RestartPolicyRules = restartRules()
 	} else {
@@ -51,6 +52,7 @@ func (i *injector) sidecar() corev1.Container {
 		// trigger the rules.
 		c.LivenessProbe = ownProbe("/livez", 10, 3)
 	}
+
 	if i.sidecarInstalls() {
 		startQuickly(&c)
 	}
@@ -101,16 +103,19 @@ func (i *injector) args() []string {
 	} else {
 		args = append(args, "--native-sidecar")
 	}
+
 	add := func(flag, value string) {
 		if value != "" {
 			args = append(args, "--"+flag+"="+value)
 		}
 	}
+
 	add("key-prefix", q.KeyPrefix)
 	if !slices.Contains(q.SecretKeys, "username") {
 		add("username", q.Username)
 	}
 	args = append(args, i.credentialArgs()...)
+
 	add("cluster-name", i.settings.ClusterName)
 	add("run-id", i.RunID)
 	add("app-health", i.appHealth())
@@ -120,6 +125,7 @@ func (i *injector) args() []string {
 	if l := i.RoleLabel; l != annotations.Role {
 		add("role-label", l)
 	}
+
 	if i.Set.Readiness == annotations.ReadinessGate {
 		args = append(args, "--readiness-gate")
 	}

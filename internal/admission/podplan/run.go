@@ -17,6 +17,7 @@ func (p *Plan) chooseRun(req Request) {
 	if p.Set.RunID == "" {
 		return
 	}
+
 	refuse := func(reason string) { p.invalid(annotations.RunID, p.Set.RunID, reason) }
 	owner := podview.Owner(p.Pod)
 	switch at, err := time.Parse(time.RFC3339, req.ScheduledAt); {

@@ -50,12 +50,14 @@ func (o Outline) kubeletCalls(c *corev1.Container, number int32) bool {
 			return p.Name != "" && p.Name == port.StrVal && p.ContainerPort == number
 		})
 	}
+
 	hooks := cmp.Or(c.Lifecycle, &corev1.Lifecycle{})
 	for _, h := range []*corev1.LifecycleHandler{hooks.PostStart, hooks.PreStop} {
 		if h != nil && h.HTTPGet != nil && isThePort(h.HTTPGet.Port) {
 			return true
 		}
 	}
+
 	own := slices.Contains(OwnContainers(o.Pod), c.Name)
 	probes := []*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe}
 	return slices.ContainsFunc(probes, func(p *corev1.Probe) bool {
@@ -67,6 +69,7 @@ func (o Outline) kubeletCalls(c *corev1.Container, number int32) bool {
 		if runsUnderExecProbe {
 			return false
 		}
+
 		byHTTP := p.HTTPGet != nil && isThePort(p.HTTPGet.Port)
 		byTCP := p.TCPSocket != nil && isThePort(p.TCPSocket.Port)
 		byGRPC := p.GRPC != nil && p.GRPC.Port == number

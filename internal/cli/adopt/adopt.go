@@ -133,6 +133,7 @@ func Decide(facts Facts, wish Wish) Plan {
 		p.Patch = Tree{}
 		return p.Plan
 	}
+
 	p.chooseCommand()
 	p.Patch = p.annotationPatch()
 	if p.usesPodlease() {
@@ -146,8 +147,10 @@ func Decide(facts Facts, wish Wish) Plan {
 		p.addOptionalSteps()
 		p.warnAboutSurroundings()
 	}
+
 	p.openPorts()
 	p.runWebhookChecks()
+
 	if len(p.Blockers) > 0 {
 		p.Steps = []Step{}
 		p.Optional = []Step{}
@@ -189,6 +192,7 @@ func newPlanner(facts Facts, wish Wish) *planner {
 	if managedByHelm(facts.Workload) {
 		p.Helm = &Chart{Release: releaseOf(facts.Workload)}
 	}
+
 	p.services = p.today.Services(p.cluster)
 	p.autoscaler = p.today.Autoscaler(p.cluster)
 	p.future = map[target]metav1.Object{p.workload(): facts.Workload}
@@ -196,6 +200,7 @@ func newPlanner(facts Facts, wish Wish) *planner {
 		p.future[serviceTarget(s)] = s
 	}
 	p.followAutoscaler()
+
 	if p.usesPodlease() {
 		p.keepMode()
 		p.followStandbys()
@@ -204,10 +209,12 @@ func newPlanner(facts Facts, wish Wish) *planner {
 	if wish.Check {
 		return p
 	}
+
 	p.appUnknown = !p.chooseApp()
 	if p.appUnknown {
 		return p
 	}
+
 	p.clients = p.findClients()
 	p.chooseMode()
 	p.chooseReach()
@@ -257,6 +264,7 @@ func (p *planner) afterSteps() (advice.Workload, advice.Cluster) {
 func (p *planner) runWebhookChecks() {
 	w, cluster := p.afterSteps()
 	result := advice.CheckOffline(w, cluster, advice.Adopt)
+
 	refused := false
 	for _, f := range result.Findings {
 		refused = refused || f.Severity == advice.Refusal
@@ -268,6 +276,7 @@ func (p *planner) runWebhookChecks() {
 			p.warn("%v", f)
 		}
 	}
+
 	switch {
 	case refused:
 	case result.Pod == nil:
@@ -276,6 +285,7 @@ func (p *planner) runWebhookChecks() {
 		p.block("%s overrides the mode, so the app would run in every Pod: remove it from the Pod template",
 			w.Setting(annotations.OnLoss))
 	}
+
 	if result.Pod != nil {
 		p.warnAboutForwarderCPU(result.Pod)
 	}

@@ -179,19 +179,23 @@ func (p *planner) adviseOnChart() {
 	default:
 		advise(p.standbyStep("Add a standby, but only when the chart renders all of the above."))
 	}
+
 	if p.today.CronJob != nil && len(p.jobLimits()) > 0 {
 		advise(p.setValues("spec", p.jobLimits(), "Limit the Jobs. Without that, one may start beside a Job without "+
 			"podlease, or long after its time, and many wait while Redis is down."))
 	}
+
 	if services := p.roleServices(); len(services) > 0 && p.finalReplicas() > 1 &&
 		!slices.ContainsFunc(services, p.hasClients) {
 		p.addRole(services)
 		advise(byHand("%s Without that, scrapes of a standby fail.", describeRole(services)))
 	}
+
 	if !p.addsAffinity && p.lacksSpread() {
 		advise(p.setValues("spec.template.spec", p.antiAffinity(),
 			"Spread the Pods. Without that, a standby may share the active Pod's machine, and die with it."))
 	}
+
 	if p.today.Recreates() && !p.keepsRecreate() {
 		// Helm 4 can return to Recreate only if it has set these limits itself.
 		strategy := Tree{"rollingUpdate": Tree{"maxSurge": "25%", "maxUnavailable": "25%"}}
@@ -203,6 +207,7 @@ func (p *planner) adviseOnChart() {
 		advise(p.setValues("spec", Tree{"strategy": strategy},
 			text+". With Recreate, each rollout ends all Pods, instead of handing over."))
 	}
+
 	if len(p.services) > 0 && p.hasTrialGap() {
 		advise(p.setValues("spec", minReady(),
 			"Set minReadySeconds. Without that, a Service has no endpoint for that time in each rollout."))

@@ -83,6 +83,7 @@ func (p *planner) checkCommand() {
 	if !p.copiesCommand() {
 		return
 	}
+
 	value := p.today.Template.Annotations[annotations.Command]
 	image := p.today.App.Image
 	has := podsettings.ParseCommand(value)
@@ -95,6 +96,7 @@ func (p *planner) checkCommand() {
 	case len(p.Image) == 0:
 		p.warnOrBlock("adopt cannot compare %s with the image %s: %v", annotations.Command, image, p.ImageError)
 	}
+
 	for _, config := range p.Image {
 		want := escapeVariables(p.commandOf(config))
 		if len(want) == 0 && len(p.today.App.Args) > 0 {

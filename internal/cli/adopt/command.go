@@ -57,6 +57,7 @@ func (p *planner) chooseCommand() {
 	if !p.stopsStandbys() || p.today.App == nil {
 		return
 	}
+
 	lacksStopSignal := p.lacksStopSignal()
 	switch {
 	case p.wish.Command != "":
@@ -67,6 +68,7 @@ func (p *planner) chooseCommand() {
 	default:
 		p.useImage(p.Image[0])
 	}
+
 	switch {
 	case p.lacksCommand(): // askForCommand has also asked for the signal
 		return
@@ -75,6 +77,7 @@ func (p *planner) chooseCommand() {
 	case lacksStopSignal:
 		p.useStopSignalOfImage()
 	}
+
 	if program := processOne(p.command()); program != "" {
 		p.block("the container starts %s, which usually must be process 1, and fails under podlease: "+
 			"give the app's own program in the container's command and args, or in --command if it has none", program)

@@ -115,11 +115,13 @@ func (p *planner) chooseApp() bool {
 		}
 		p.warn("adopt guesses that container %q is the app: otherwise use --container", name)
 	}
+
 	app := podview.Named(pod.Spec.Containers, name)
 	if app == nil {
 		p.block("--container %q is not in the Pod template: want one of %s", name, strings.Join(own, ", "))
 		return false
 	}
+
 	p.set(annotations.AppContainer, name)
 	p.today.App = app
 	return true

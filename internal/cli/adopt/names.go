@@ -53,6 +53,7 @@ func (p *planner) suggestNames() {
 	if p.reach != byForwarder {
 		return
 	}
+
 	links := numbered(slices.DeleteFunc(p.forwarded(), func(l link) bool {
 		return !l.shared() || len(p.otherWorkloads(l.service)) > 0
 	}))
@@ -68,6 +69,7 @@ func (p *planner) suggestNames() {
 		}
 		p.Optional = append(p.Optional, step)
 	}
+
 	for _, l := range p.clients {
 		if p.answersItself(l) {
 			p.warn("port %d of Service %s leads to another container, which also answers in a standby: if it needs the "+
@@ -87,11 +89,13 @@ func (p *planner) namePorts(links []link) []string {
 	for n, c := range w.Template.Spec.Containers {
 		hasPorts[fmt.Sprint("/containers/", n)] = len(c.Ports) > 0
 	}
+
 	for _, l := range links {
 		if _, named := podplan.NamedPort(p.today.Pod, l.name); named != nil || slices.Contains(names, l.name) {
 			continue
 		}
 		names = append(names, l.name)
+
 		ports := "/spec/template/spec" + l.container + "/ports"
 		port := Tree{"name": l.name, "containerPort": l.number}
 		switch {
@@ -105,6 +109,7 @@ func (p *planner) namePorts(links []link) []string {
 			hasPorts[l.container] = true
 		}
 	}
+
 	if len(changes) == 0 {
 		return nil
 	}

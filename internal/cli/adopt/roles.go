@@ -42,6 +42,7 @@ func (p *planner) reachesStandbys(s *corev1.Service) bool {
 	if selectsRole || skipsUnreadyStandbys || p.onlyNamesPods(s) {
 		return false
 	}
+
 	forwarded := func(l link) bool {
 		if p.usesPodlease() {
 			return l.forwardable() && slices.ContainsFunc(p.today.Routes, func(r podplan.Route) bool {
@@ -52,6 +53,7 @@ func (p *planner) reachesStandbys(s *corev1.Service) bool {
 		return p.reach == byForwarder && l.forwardable() && !p.forMetrics(l) &&
 			slices.ContainsFunc(p.forwarded(), func(other link) bool { return other.number == l.number })
 	}
+
 	links := p.linksOf(s)
 	keepsPods := slices.ContainsFunc(links, forwarded) || len(p.otherWorkloads(s)) > 0
 	return slices.ContainsFunc(links, func(l link) bool {

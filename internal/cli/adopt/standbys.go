@@ -54,6 +54,7 @@ func (p *planner) weighParts() {
 			p.warn("the app listens, but the chart has no Service for it: if you have one, add it with -f")
 		}
 	}
+
 	var acceptable []string
 	for _, part := range p.parts {
 		if isAcceptable(part) {
@@ -66,16 +67,19 @@ func (p *planner) weighParts() {
 				cmp.Or(strings.Join(acceptable, " or "), "no --accept"))
 		}
 	}
+
 	if p.today.DaemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, hasHarm(advice.OfTheMachine)) {
 		p.block("each Pod of this DaemonSet seems to work for its own machine, and podlease would stop all but one: "+
 			"if one Pod can do the work of all, give --mode %s", p.Mode)
 	}
+
 	p.open = slices.DeleteFunc(slices.Clone(p.parts), p.accepts)
 	needsMore := func(part advice.Part) bool { return part.Harm != advice.NeedsAffinity }
 	if len(p.open) > 0 && !slices.ContainsFunc(p.open, needsMore) && p.canShareMachine() {
 		p.open = nil
 		p.addsAffinity = true
 	}
+
 	for _, part := range p.parts {
 		if part.Harm != advice.NeedsAffinity || !p.canShareMachine() {
 			p.Parts = append(p.Parts, Part{part.Name, part.Effect, isAcceptable(part), p.accepts(part)})
@@ -170,9 +174,11 @@ func (p *planner) describeGain() {
 		p.GainText = "nothing without a standby: one Pod fails over no faster than today, " +
 			"and it needs Redis to work"
 	}
+
 	if p.Gain == FailOver || p.Gain == FasterRollouts {
 		p.GainText += ". The next active app lacks the old one's memory, and the files in its container"
 	}
+
 	if p.addsAffinity {
 		p.warn("the Pod affinity for the ReadWriteOnce claim also ties new Pods to a dead machine, until you delete its " +
 			"Node or its Pods by force: for a fail-over, use a ReadWriteMany claim")
@@ -185,6 +191,7 @@ func (p *planner) suggestToleration() {
 	isShort := func(t corev1.Toleration) bool {
 		return t.Key == corev1.TaintNodeUnreachable && t.TolerationSeconds != nil && *t.TolerationSeconds < 300
 	}
+
 	hasStandby := p.finalReplicas() != 1 && !p.standbyIsOptional
 	if !p.hasStandbys() || p.today.Deployment == nil || hasStandby {
 		return
@@ -193,6 +200,7 @@ func (p *planner) suggestToleration() {
 	if mayNotStartElsewhere || slices.ContainsFunc(p.today.Pod.Spec.Tolerations, isShort) {
 		return
 	}
+
 	if p.Helm != nil {
 		tolerations := slices.Clone(p.today.Pod.Spec.Tolerations)
 		for _, taint := range []string{corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady} {
@@ -206,6 +214,7 @@ func (p *planner) suggestToleration() {
 				"The new Pod lacks the data in an emptyDir or on the old machine."))
 		return
 	}
+
 	p.warn("Kubernetes replaces the Pod of a dead machine after about six minutes: for one minute, tolerate %s and %s "+
 		"with tolerationSeconds: 10. podlease keeps the old app from working on, but the new Pod lacks the data in an "+
 		"emptyDir or on the old machine. Remove these tolerations if you go back",

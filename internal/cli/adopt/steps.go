@@ -45,6 +45,7 @@ func (p *planner) planSteps() {
 			"after the status 200. podlease stops nothing in this mode. Without the variable, the code must not do " +
 			"the task: then it pauses until the Pods have podlease, and never runs twice.")
 	}
+
 	switch {
 	case p.Helm != nil:
 		p.planChart()
@@ -61,6 +62,7 @@ func (p *planner) planSteps() {
 	default:
 		p.replacePods()
 	}
+
 	switch flag := p.ownElection(); {
 	case flag == "" || !p.stopsStandbys():
 	case p.Helm != nil: // many charts have no value for it
@@ -132,6 +134,7 @@ func (p *planner) endsOldPodsFirst() bool {
 func (p *planner) replacePods() {
 	apart := p.endsOldPodsFirst()
 	p.warnAboutRollout(apart)
+
 	if p.gated() && p.today.Replicas > 0 {
 		p.pinAutoscaler(p.today.Replicas, "Only one Pod will be Ready, so the next steps must know how many there are.")
 	}
@@ -142,6 +145,7 @@ func (p *planner) replacePods() {
 	if p.reach == byForwarder {
 		p.targetNames()
 	}
+
 	running := p.today.Replicas
 	switch {
 	case running == 0:
@@ -151,6 +155,7 @@ func (p *planner) replacePods() {
 	default:
 		p.roll(apart)
 	}
+
 	p.selectRole()
 	p.addStandbys(running, apart)
 	p.closeTrialGap()
@@ -264,12 +269,14 @@ func (p *planner) addStandbys(running int32, apart bool) {
 		spec["replicas"] = replicas
 		text = "Add standbys. "
 	}
+
 	recreates := apart || p.today.Recreates()
 	addsUnreadyPods := p.gated() && replicas > running
 	if p.today.Deployment != nil && !p.keepsRecreate() && (recreates || addsUnreadyPods) {
 		spec["strategy"] = p.strategy(replicas)
 		text += "Use RollingUpdate, so that a rollout only hands over. "
 	}
+
 	var commands []string
 	if len(spec) > 0 {
 		commands = append(commands, p.merge(p.workload(), nest("spec", spec)))
@@ -280,6 +287,7 @@ func (p *planner) addStandbys(running int32, apart bool) {
 	if len(commands) > 0 {
 		p.step(text+"Only the active Pod now does the app's work.", commands...)
 	}
+
 	p.pinAutoscaler(replicas, "More replicas would only be more standbys, and one replica has none.")
 }
 

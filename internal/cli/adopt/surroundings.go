@@ -34,6 +34,7 @@ func (p *planner) warnAboutSurroundings() {
 	for _, err := range p.Unread {
 		p.warn("not checked: %v", err)
 	}
+
 	switch manager := managerOf(p.Workload); {
 	case manager == "":
 	case p.Helm != nil:
@@ -43,10 +44,12 @@ func (p *planner) warnAboutSurroundings() {
 		p.warn("%s manages this %s, and may undo a patch: make each patch a change of its values or files, "+
 			"and still run the commands that wait", manager, p.Kind)
 	}
+
 	if p.today.Job != nil && p.today.Template.Annotations[annotations.Lock] == "" {
 		p.warn("the lock has the Job's name, so only the Job's own Pods exclude each other: "+
 			"give other Jobs the same %s", annotations.Lock)
 	}
+
 	if !p.stopsStandbys() {
 		return
 	}
@@ -55,6 +58,7 @@ func (p *planner) warnAboutSurroundings() {
 		p.warn("podlease stops only container %q: %s also runs in each standby",
 			p.today.AppName(), strings.Join(others, ", "))
 	}
+
 	if job := p.today.JobSpec; job != nil {
 		if job.ActiveDeadlineSeconds != nil {
 			p.warn("activeDeadlineSeconds also counts the wait for the lease, so a Job may fail while another one " +
@@ -62,6 +66,7 @@ func (p *planner) warnAboutSurroundings() {
 		}
 		return
 	}
+
 	if p.today.Several() && p.ownElection() == "" {
 		p.warn("several Pods work today: afterwards, one Pod must do the work of all")
 	}

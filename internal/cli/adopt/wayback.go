@@ -16,9 +16,11 @@ func (p *planner) planWayBack() {
 	back := func(text string, commands ...string) {
 		p.WayBack = append(p.WayBack, Step{Text: text, Commands: append([]string{}, commands...)})
 	}
+
 	if flag := p.ownElection(); flag != "" && p.stopsStandbys() {
 		back(fmt.Sprintf("Turn the app's own leader election on again (%s) if it is off, and wait for the rollout.", flag))
 	}
+
 	const restore = "Restore the settings of today."
 	switch {
 	case p.Helm != nil:
@@ -39,9 +41,11 @@ func (p *planner) planWayBack() {
 		back(restore, p.undo()...)
 		back("Start again.", starts...)
 	}
+
 	if p.Mode == annotations.ModeAsk {
 		back("When the new Pods run, release code that does its task without asking.")
 	}
+
 	if a := p.autoscaler; p.pinned > 0 && !p.patchesAutoscaler() {
 		back(fmt.Sprintf("Restore the least and the most replicas of %s.", p.scaler()))
 	} else if p.pinned > 0 {
@@ -63,9 +67,11 @@ func (p *planner) undo() []string {
 		p.block("adopt cannot undo its patches of %s: %v", p.workload(), err)
 		return nil
 	}
+
 	unstructured.RemoveNestedField(patch, "spec", "template", "spec", "containers")
 	unstructured.RemoveNestedField(patch, "spec", "template", "spec", "initContainers")
 	unstructured.RemoveNestedField(patch, "spec", "replicas")
+
 	exact := Tree{} // null for all annotations would also remove later ones of the user
 	for key := range p.Annotations {
 		exact[key] = nil
@@ -74,10 +80,12 @@ func (p *planner) undo() []string {
 		}
 	}
 	overlay(patch, nest(p.today.Path.Child("metadata", "annotations").String(), exact))
+
 	if p.today.Deployment != nil { // also if the steps keep it, because a later standby changes it
 		unstructured.RemoveNestedField(patch, "spec", "strategy")
 		overlay(patch, nest("spec.strategy", p.strategyOfToday()))
 	}
+
 	commands := []string{p.patch(p.workload(), patch)}
 	for _, s := range p.roleServices() {
 		commands = append(commands, p.patch(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))

@@ -45,6 +45,7 @@ func (c *Cluster) History(ctx context.Context, candidates []Candidate) (History,
 			return s.History(ctx)
 		})
 	h := History{Lock: candidates[0].Lock, Terms: mergeTerms(lists)}
+
 	failures := 0
 	for i, pod := range candidates {
 		status, _ := errors.AsType[*sidecarclient.StatusError](errs[i])
@@ -60,6 +61,7 @@ func (c *Cluster) History(ctx context.Context, candidates []Candidate) (History,
 		case h.Since.IsZero() || since.Before(h.Since):
 			h.Since = since
 		}
+
 		answer := Answer{Document: sidecarclient.Document{Identity: lists[i].Identity}, Err: errs[i]}
 		for j, t := range h.Terms {
 			// A StatefulSet gives the name of a Pod that is gone to a new one, maybe on another machine.
@@ -68,6 +70,7 @@ func (c *Cluster) History(ctx context.Context, candidates []Candidate) (History,
 			}
 		}
 	}
+
 	if failures == len(candidates) {
 		return h, fmt.Errorf("no sidecar of lock %s answers: Pod %s: %w", h.Lock, candidates[0].ID(), errs[0])
 	}
@@ -88,12 +91,14 @@ func mergeTerms(lists []sidecarclient.History) []Term {
 		}
 	}
 	slices.SortStableFunc(seen, func(a, b sighting) int { return a.Start.Compare(b.Start.Time) })
+
 	var merged []sighting
 	for _, s := range seen {
 		if n := len(merged); n == 0 || !merged[n-1].absorb(s) {
 			merged = append(merged, s)
 		}
 	}
+
 	terms := []Term{}
 	for i, s := range merged {
 		if i+1 < len(merged) {

@@ -27,11 +27,13 @@ func (c *Cluster) Unobeyed(ctx context.Context, candidates []Candidate, answers 
 			mayBeObeyed[candidate.Lock] = true
 		}
 	}
+
 	follows := c.roleFollower(ctx)
 	for _, lock := range slices.Sorted(maps.Keys(byLock)) {
 		if mayBeObeyed[lock] || slices.ContainsFunc(byLock[lock], follows) {
 			continue
 		}
+
 		remedy := advice.ChooseMode()
 		if first := byLock[lock][0]; first.Annotations[annotations.Mode] == annotations.ModeAsk {
 			remedy = "make the app ask http://127.0.0.1:" + first.Port() + "/leader before its task"

@@ -45,6 +45,7 @@ func newObjects(rc *rest.Config, client *http.Client) (*objects, error) {
 	if err := kinds.AddToScheme(scheme); err != nil {
 		return nil, err
 	}
+
 	o := &objects{clients: map[schema.GroupVersion]rest.Interface{}, params: runtime.NewParameterCodec(scheme)}
 	for _, group := range scheme.PrioritizedVersionsAllGroups() {
 		cfg := rest.CopyConfig(rc)
@@ -53,6 +54,7 @@ func newObjects(rc *rest.Config, client *http.Client) (*objects, error) {
 			cfg.APIPath = "/api"
 		}
 		cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+
 		made, err := rest.RESTClientForConfigAndClient(cfg, client)
 		if err != nil {
 			return nil, err

@@ -27,6 +27,7 @@ func (c Candidate) Obstacle(a Answer) Obstacle {
 	reason := cmp.Or(a.Reason, a.State)
 	contends := state == "" || state == election.StateHeldByOther || state == election.StateContending
 	started := c.hadTimeToStart(a)
+
 	switch {
 	case c.CommandFailed():
 		return Obstacle{"the command of its revision failed, so the rollout waits", true}
@@ -46,6 +47,7 @@ func (c Candidate) Obstacle(a Answer) Obstacle {
 	case podview.Absence(c.Pod) != "":
 		return Obstacle{podview.Absence(c.Pod), started || c.Paused()}
 	}
+
 	unready := podview.Obstacle(c.Pod)
 	return Obstacle{unready, unready != "" && started && !c.mayBeUnreadyAsStandby()}
 }

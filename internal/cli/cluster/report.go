@@ -105,11 +105,13 @@ func roleOf(c Candidate, a Answer) Role {
 		}
 		return r
 	}
+
 	r.Answered = true
 	r.Role = a.Role
 	r.State = a.State
 	r.Reason = a.Reason
 	r.FinishForMs = a.FinishForMs
+
 	r.addReason(obstacle)
 	if c.TrialInterrupted() {
 		r.addReason("its trial was interrupted too often, so the rollout waits")

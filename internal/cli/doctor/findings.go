@@ -19,6 +19,7 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 	facts.Minor = e.Minor(ctx)
 	facts.Services = e.services
 	facts.Installed = e.installed.settings()
+
 	reported := map[string][]advice.Finding{} // by namespace
 	for _, w := range e.workloads {
 		if wantsSidecar(w.Object) && !w.WantsSidecar() {
@@ -28,6 +29,7 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 		}
 		reported[w.Namespace] = append(reported[w.Namespace], e.review(w, facts)...)
 	}
+
 	for i, c := range e.candidates {
 		if i > 0 && e.candidates[i-1].Lock == c.Lock {
 			continue

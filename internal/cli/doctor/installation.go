@@ -45,6 +45,7 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 		Cluster: k, namespace: namespace, version: version,
 		diagnosis: redischeck.Diagnosis{Verdict: redischeck.Fit, Nodes: []redischeck.Health{}},
 	}
+
 	if err := e.findCandidates(ctx); err != nil {
 		return e.diagnosis, err
 	}
@@ -54,6 +55,7 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 	e.check(ctx, "services", e.findServices)
 	e.check(ctx, "workloads", e.findWorkloads)
 	e.check(ctx, "installed node lists", e.findInstalled)
+
 	e.check(ctx, "sidecars", e.sidecars)
 	e.check(ctx, "secrets", e.secrets)
 	e.check(ctx, "redis", e.redisNodes)

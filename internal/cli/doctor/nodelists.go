@@ -26,6 +26,7 @@ func (e *examination) nodeLists(context.Context) (success string, err error) {
 			byQuorum[status.Quorum] = append(byQuorum[status.Quorum], c)
 		}
 	}
+
 	lockAtRisk := false
 	for _, lock := range slices.Sorted(maps.Keys(byLock)) {
 		if lists := conflictAmong(byLock[lock]); lists != "" {
@@ -34,6 +35,7 @@ func (e *examination) nodeLists(context.Context) (success string, err error) {
 				"two Pods of lock %s could be active at once: %s", lock, lists)
 		}
 	}
+
 	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
 		if lists := conflictAmong(byQuorum[quorum]); lists != "" && !lockAtRisk {
 			e.report(nodeListsDiffer, redischeck.Unfit,
@@ -42,6 +44,7 @@ func (e *examination) nodeLists(context.Context) (success string, err error) {
 				quorum, lists)
 		}
 	}
+
 	if len(byLock) == 0 {
 		return "", nil
 	}

@@ -38,6 +38,7 @@ func (e *examination) peerPorts(ctx context.Context) (success string, err error)
 			return "", err
 		}
 	}
+
 	for _, lock := range slices.Sorted(maps.Keys(byLock)) {
 		if closed := n.closedPeerPort(byLock[lock]); closed != "" {
 			e.report(peerPortClosed, redischeck.Warning,
@@ -45,6 +46,7 @@ func (e *examination) peerPorts(ctx context.Context) (success string, err error)
 				"connections through the standbys of lock %s fail, because no NetworkPolicy allows %s", lock, closed)
 		}
 	}
+
 	if len(byLock) == 0 {
 		return "", nil
 	}
@@ -78,6 +80,7 @@ func (n network) closedPeerPort(pods []cluster.Candidate) string {
 			Labels: labels.Merge(c.Labels, labels.Set{c.RoleLabel(): role}), IP: c.Status.PodIP,
 		}
 	}
+
 	for _, from := range pods {
 		for _, port := range n.NeededPorts(podplan.OutlineOf(from.Pod)) {
 			if !port.Peer {

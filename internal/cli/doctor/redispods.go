@@ -41,9 +41,11 @@ func (e *examination) placement(context.Context) (success string, err error) {
 			placed = append(placed, r)
 		}
 	}
+
 	for _, s := range placement.Find(placed) {
 		e.report(redisPodsShareNode, redischeck.Warning, s.Advice(), "%s", s.Found())
 	}
+
 	if len(placed) == 0 {
 		return "", nil
 	}

@@ -43,6 +43,7 @@ func (e *examination) rights(ctx context.Context) (success string, err error) {
 			wanted = append(wanted, g)
 		}
 	}
+
 	for _, c := range e.candidates {
 		status, injected := podview.ReadStatus(c.Annotations)
 		if injected {
@@ -52,6 +53,7 @@ func (e *examination) rights(ctx context.Context) (success string, err error) {
 			add(grant{leasesRole, c.Namespace, c.Spec.ServiceAccountName})
 		}
 	}
+
 	for _, g := range wanted {
 		allowed, err := e.mayDo(ctx, g.namespace, g.account, g.role.right)
 		if err != nil {
@@ -65,6 +67,7 @@ func (e *examination) rights(ctx context.Context) (success string, err error) {
 				g.namespace, g.account, g.role.name, g.role.purpose)
 		}
 	}
+
 	if len(wanted) == 0 {
 		return "", nil
 	}

@@ -26,6 +26,7 @@ func (e *examination) endpoints(ctx context.Context) (success string, err error)
 			continue
 		}
 		found++
+
 		ready, failure := e.HasReadyEndpoint(ctx, s.Namespace, s.Name, len(s.Spec.Ports) > 0)
 		err = cmp.Or(err, failure)
 		// A Service that selects the role of no Pod has no endpoint, even if the user may not see that.
@@ -34,10 +35,12 @@ func (e *examination) endpoints(ctx context.Context) (success string, err error)
 		if ready || unknown {
 			continue
 		}
+
 		c := b.cause()
 		e.report(cmp.Or(c.problem, serviceHasNoEndpoint), cmp.Or(c.verdict, redischeck.Warning), c.advice,
 			"the Service %s/%s has no endpoint: %s", s.Namespace, s.Name, c.text)
 	}
+
 	if found == 0 {
 		return "", nil
 	}
@@ -60,6 +63,7 @@ func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
 	if len(s.Spec.Selector) == 0 || s.Spec.Type == corev1.ServiceTypeExternalName {
 		return b, false
 	}
+
 	b = backends{service: s, others: maps.Clone(s.Spec.Selector)}
 	for _, key := range e.roleLabels {
 		if b.others.Has(key) {
@@ -67,12 +71,14 @@ func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
 			delete(b.others, key)
 		}
 	}
+
 	selector := labels.SelectorFromValidatedSet(b.others)
 	for i, c := range e.candidates {
 		if c.Namespace == s.Namespace && selector.Matches(labels.Set(c.Labels)) {
 			b.pods = append(b.pods, backend{c, e.answers[i]})
 		}
 	}
+
 	for _, w := range e.workloads {
 		if w.Namespace != s.Namespace || !w.WantsSidecar() {
 			continue
@@ -82,6 +88,7 @@ func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
 			b.workloads = append(b.workloads, w)
 		}
 	}
+
 	b.holder = e.holderOutside(b.pods)
 	return b, ours || b.roleKey != "" || len(b.pods)+len(b.workloads) > 0
 }
@@ -111,6 +118,7 @@ func (b backends) cause() cause {
 	if len(b.pods) == 0 {
 		return b.withoutPods()
 	}
+
 	selectsActiveRole := b.roleKey == b.pods[0].RoleLabel() && role == annotations.RoleActive
 	switch {
 	case len(ready) > 0:
@@ -125,6 +133,7 @@ func (b backends) cause() cause {
 			advice: "check the rights of the Pod's ServiceAccount and the sidecar's log",
 		}
 	}
+
 	activeFirst := slices.Concat(filter(selected, backend.active), filter(selected, backend.standby))
 	return cause{
 		text:   "no selected Pod is Ready: " + describe(activeFirst, backend.notReady),

@@ -48,6 +48,7 @@ func (e *examination) sidecars(context.Context) (success string, err error) {
 			starting = append(starting, c.ID())
 		}
 	}
+
 	if len(stopped) > 0 {
 		e.report(sidecarDoesNotRun, redischeck.Warning, "read the Pod's events: kubectl describe pod",
 			"the sidecar does not run in %s: %s", some(stopped), stopReason)
@@ -62,6 +63,7 @@ func (e *examination) sidecars(context.Context) (success string, err error) {
 				" of the Pods: name this number in NetworkPolicies, and check the sidecar's log",
 			"the sidecar does not answer in %s: %s", some(silent), failure)
 	}
+
 	if forbidden := cluster.Forbidden(e.candidates, e.answers); len(forbidden) > 0 {
 		return "", fmt.Errorf("you may not get pods/proxy in %s, so podlease cannot ask the sidecars there", some(forbidden))
 	}
@@ -90,6 +92,7 @@ func (e *examination) secrets(ctx context.Context) (success string, err error) {
 			}
 		}
 	}
+
 	var failures []error
 	for _, secret := range slices.Sorted(maps.Keys(waiting)) {
 		namespace, name, _ := strings.Cut(secret, "/")
@@ -227,6 +230,7 @@ func (e *examination) injection(ctx context.Context) (success string, err error)
 			without = append(without, c.ID())
 		}
 	}
+
 	running := metav1.ListOptions{FieldSelector: "status.phase=" + string(corev1.PodRunning)}
 	pods, err := e.ListMetadata(ctx, cluster.Pods, e.namespace, running)
 	if err != nil {
@@ -237,6 +241,7 @@ func (e *examination) injection(ctx context.Context) (success string, err error)
 			without = append(without, p.Namespace+"/"+p.Name)
 		}
 	}
+
 	if len(without) > 0 {
 		e.report(sidecarMissing, redischeck.Warning,
 			"check that the chart's webhook.namespaceSelector and webhook.objectSelector select them; "+

@@ -67,6 +67,7 @@ func (e *examination) versions(ctx context.Context) (success string, err error) 
 func (e *examination) running(ctx context.Context) []Running {
 	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
 	defer cancel()
+
 	counts, commits := map[Running]int{}, map[Running]string{}
 	add := func(program, version string, pod *corev1.Pod, port, metric string) {
 		r := Running{Program: program, Version: knownVersion(version)}
@@ -78,6 +79,7 @@ func (e *examination) running(ctx context.Context) []Running {
 			commits[r] = e.commitOf(ctx, pod, port, metric)
 		}
 	}
+
 	for _, p := range e.controllers() {
 		if c := podview.Named(p.Spec.Containers, controller); c != nil {
 			add("controller", tagOf(c.Image), p, portOf(p, metricsPort), "podlease_controller_build_info")
@@ -87,6 +89,7 @@ func (e *examination) running(ctx context.Context) []Running {
 		status, _ := podview.ReadStatus(c.Annotations)
 		add("sidecar", status.Version, c.Pod, c.Port(), "podlease_build_info")
 	}
+
 	var all []Running
 	for r, count := range counts {
 		all = append(all, Running{r.Program, r.Version, count, commits[r]})

@@ -163,6 +163,7 @@ func (e *examination) certificate(ctx context.Context) (success string, err erro
 	if apierrors.IsNotFound(err) {
 		return "", nil
 	}
+
 	expiries := map[string]time.Time{}
 	if err == nil {
 		for rest := hook.ClientConfig.CABundle; ; {
@@ -177,10 +178,12 @@ func (e *examination) certificate(ctx context.Context) (success string, err erro
 			}
 		}
 	}
+
 	served, metricErr := e.servedUntil(ctx)
 	for pod, expiry := range served {
 		expiries["certificate of "+pod] = expiry
 	}
+
 	first := time.Time{}
 	for _, name := range slices.Sorted(maps.Keys(expiries)) {
 		if first.IsZero() || expiries[name].Before(first) {
@@ -188,6 +191,7 @@ func (e *examination) certificate(ctx context.Context) (success string, err erro
 		}
 		e.expiry(name, expiries[name])
 	}
+
 	if first.IsZero() {
 		return "", errors.Join(err, metricErr)
 	}

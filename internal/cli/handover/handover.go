@@ -54,6 +54,7 @@ func (r Request) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	holders := all.filter(pod.active)
 	if len(holders) == 1 && len(holders.named(r.To)) == 1 {
 		r.Printf("pod %v is already active", holders)
@@ -62,18 +63,21 @@ func (r Request) Run(ctx context.Context) error {
 	if err := r.refusal(candidates[0].Lock, all); err != nil {
 		return err
 	}
+
 	if standbys := all.filter(pod.standby); r.To != "" {
 		defer r.endPreference(ctx, standbys)
 		if err := r.prefer(ctx, standbys); err != nil {
 			return err
 		}
 	}
+
 	for _, p := range holders {
 		if err := r.Cluster.Annotate(ctx, p.Candidate, annotations.StepDown, newValue()); err != nil {
 			return err
 		}
 		r.Printf("asked pod %s to step down, standbys: %d", p.ID(), len(all.filter(pod.canTakeOver)))
 	}
+
 	if r.Timeout == 0 {
 		return nil
 	}
@@ -147,6 +151,7 @@ func (r Request) await(ctx context.Context, before pods) error {
 		r.Printf(newTerm, former)
 		return nil
 	}
+
 	all, err := r.poll(ctx, before, wait{
 		timeout: r.Timeout + former[0].gracePeriodIfNoAnswer(),
 		done: func(all pods) bool {
@@ -158,6 +163,7 @@ func (r Request) await(ctx context.Context, before pods) error {
 	if err != nil {
 		return fmt.Errorf("wait for the next holder: %w", err)
 	}
+
 	switch result, holder := all.outcomeAfter(former); {
 	case result == notBegun:
 		return fmt.Errorf("pod %v is still active after %v: its sidecar steps down when the kubelet shows it the "+

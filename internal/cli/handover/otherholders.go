@@ -26,10 +26,12 @@ func (r Request) WatchOthers(ctx context.Context, paused []cluster.Candidate) (w
 	const unknown = "the Pods are paused, but the holder of lock %q is unknown: %w"
 	shared := slices.ContainsFunc(paused, cluster.Candidate.MayShareLock)
 	timeout := takeOverTime + max(nodelist.TTL(paused[0].Pod)-timing.DefaultTTL, 0)
+
 	present, err := r.Find(ctx)
 	if err != nil {
 		return false, fmt.Errorf(unknown, paused[0].Lock, err)
 	}
+
 	all, err := r.poll(ctx, r.ask(ctx, present), wait{timeout: timeout, done: func(all pods) bool {
 		holder := all.otherHolder()
 		if holder == "" {
@@ -41,6 +43,7 @@ func (r Request) WatchOthers(ctx context.Context, paused []cluster.Candidate) (w
 	if err != nil {
 		return false, fmt.Errorf(unknown, paused[0].Lock, err)
 	}
+
 	if holder := all.otherHolder(); holder != "" {
 		return true, fmt.Errorf("the Pods are paused, but %s holds lock %q outside the Pods that this command sees: "+
 			"run podlease pause in its cluster or namespace too", holder, paused[0].Lock)

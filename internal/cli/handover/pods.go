@@ -130,12 +130,14 @@ func (ps pods) outcomeAfter(former pods) (result outcome, holder string) {
 	if result != vacant {
 		return result, ""
 	}
+
 	// None of these Pods is active, but a sidecar may name a holder in another cluster or namespace.
 	for _, p := range ps {
 		if holder := p.answer.Holder; holder != "" && !slices.Concat(ps, former).includeIdentity(holder) {
 			return moved, holder
 		}
 	}
+
 	if former[0].MayShareLock() && len(ps.filter(pod.answered)) == 0 {
 		return holderUnknown, ""
 	}

@@ -41,13 +41,16 @@ func (r Request) poll(ctx context.Context, all pods, w wait) (pods, error) {
 			announced = true
 		}
 		busy := len(finishing) > 0 || (w.mayFinish != nil && slices.ContainsFunc(all, w.mayFinish))
+
 		if w.lacksOrder != nil && time.Since(nudged) >= nudgeInterval {
 			r.nudge(ctx, all.filter(w.lacksOrder))
 			nudged = time.Now()
 		}
+
 		if err := sleep(ctx, pollInterval); err != nil {
 			return nil, errors.Join(err, failure)
 		}
+
 		var candidates []cluster.Candidate
 		if candidates, failure = r.Find(ctx); failure != nil {
 			continue // the old answers must not extend the timeout forever

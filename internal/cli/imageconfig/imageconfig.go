@@ -50,6 +50,7 @@ func imagesOf(found *remote.Descriptor, architectures []string) (images []regist
 		image, err := found.Image()
 		return []registryv1.Image{image}, err
 	}
+
 	index, err := found.ImageIndex()
 	if err != nil {
 		return nil, err
@@ -58,6 +59,7 @@ func imagesOf(found *remote.Descriptor, architectures []string) (images []regist
 	if err != nil {
 		return nil, err
 	}
+
 	for n, d := range list.Manifests {
 		if d.Platform == nil && d.MediaType.IsImage() { // OCI makes the platform optional
 			if list.Manifests[n].Platform, err = platformOf(index, d); err != nil {
@@ -65,6 +67,7 @@ func imagesOf(found *remote.Descriptor, architectures []string) (images []regist
 			}
 		}
 	}
+
 	for _, architecture := range architectures {
 		n := slices.IndexFunc(list.Manifests, func(d registryv1.Descriptor) bool {
 			return d.Platform != nil && d.Platform.OS == "linux" && d.Platform.Architecture == architecture
@@ -78,6 +81,7 @@ func imagesOf(found *remote.Descriptor, architectures []string) (images []regist
 		}
 		images = append(images, image)
 	}
+
 	if len(images) == 0 {
 		return nil, fmt.Errorf("it is not built for Linux on any of %v", architectures)
 	}

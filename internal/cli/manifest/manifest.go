@@ -101,6 +101,7 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	if item, isList := strings.CutSuffix(kind.Kind, "List"); isList {
 		return r.decodeList(value, metav1.TypeMeta{APIVersion: kind.APIVersion, Kind: item}, lists+1)
 	}
+
 	object := newObject(kind.GroupVersionKind().GroupKind())
 	if object == nil {
 		if other := foreign(kind, value); other != nil {
@@ -114,6 +115,7 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 		}
 		return checkKind(kind)
 	}
+
 	if err := unmarshal(value, object); err != nil {
 		return fmt.Errorf("%s: %w", kind.Kind, err)
 	}
@@ -123,6 +125,7 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	case *autoscalingv2.HorizontalPodAutoscaler:
 		defaultMetric(o)
 	}
+
 	object.SetName(cmp.Or(object.GetName(), strings.TrimSuffix(object.GetGenerateName(), "-")))
 	if len(validation.IsDNS1123Subdomain(object.GetName())) > 0 {
 		return fmt.Errorf("%s: metadata.name is %q: want 1 to 253 of a-z 0-9 . -", kind.Kind, object.GetName())
@@ -130,6 +133,7 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	if namespace := object.GetNamespace(); namespace != "" && len(validation.IsDNS1123Label(namespace)) > 0 {
 		return fmt.Errorf("%s: metadata.namespace is %q: want 1 to 63 of a-z 0-9 -", kind.Kind, namespace)
 	}
+
 	r.objects = append(r.objects, object)
 	return nil
 }

@@ -20,6 +20,7 @@ func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	redis.SetLogger(discard{}) // the client also returns its errors
 	options := &redis.Options{
 		Network: address.Network, Addr: address.Endpoint, DB: address.DB, MaxRetries: -1, DisableIdentity: true,
@@ -27,6 +28,7 @@ func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
 		ContextTimeoutEnabled:    true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
+
 	if options.Username, options.Password, err = cfg.Credentials(ctx); err != nil {
 		return nil, err
 	}
@@ -35,6 +37,7 @@ func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
 			return nil, err
 		}
 	}
+
 	user, password := plaintext.Credentials(options.Username, options.Password)
 	cleaned := user != options.Username || password != options.Password
 	if cleaned && refusesLogin(ctx, *options) { // as a redisnode.Node does

@@ -136,9 +136,11 @@ func (e *examination) run(ctx context.Context) {
 		e.health.add("reachable", Unfit, err.Error(), advice(err))
 		return
 	}
+
 	e.health.reachable = true
 	e.health.runID = first.ServerID
 	base := e.latency(ctx, first)
+
 	info, err := e.readInfo(ctx)
 	e.eligibility(info)
 	if err != nil {
@@ -147,6 +149,7 @@ func (e *examination) run(ctx context.Context) {
 		e.version(info)
 		e.persistence(info)
 	}
+
 	e.quarantine(first)
 	e.permissions(ctx)
 	e.clock(ctx, base)
@@ -180,6 +183,7 @@ func (e *examination) latency(ctx context.Context, first reply) (fastest reply) 
 			fastest = r
 		}
 	}
+
 	middle, worst := median(took), slices.Max(took)
 	found := fmt.Sprintf("median round trip %v, longest %v",
 		middle.Round(time.Microsecond), worst.Round(time.Microsecond))
@@ -242,6 +246,7 @@ func (e *examination) quarantine(first reply) {
 func (e *examination) permissions(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+
 	notices := make(chan redlock.Notice, 8)
 	var listening sync.WaitGroup
 	listening.Go(func() {
@@ -254,12 +259,14 @@ func (e *examination) permissions(ctx context.Context) {
 	})
 	defer listening.Wait()
 	defer cancel()
+
 	subscribed := receives(ctx, notices, redlock.Notice{Subscribed: true})
 	if err := e.tryLock(ctx); err != nil {
 		e.health.add("rights", Unfit, fmt.Sprintf("the user cannot acquire and release a lock: %v", err),
 			permissionAdviceFor(err))
 		return
 	}
+
 	if !subscribed || !receives(ctx, notices, redlock.Notice{Message: testNotice}) {
 		e.health.add("rights", Warning,
 			"release notices do not arrive, so a hand-over takes as long as a fail-over", permissionAdvice)
@@ -322,6 +329,7 @@ func (e *examination) clock(ctx context.Context, first reply) {
 			"allow the user to run TIME (+time)")
 		return
 	}
+
 	timer := time.NewTimer(clockSpan)
 	defer timer.Stop()
 	select {
@@ -333,6 +341,7 @@ func (e *examination) clock(ctx context.Context, first reply) {
 		e.health.add("clock", Warning, err.Error(), advice(err))
 		return
 	}
+
 	now := time.Now()
 	// Each reading of the node's clock counts for the middle of its round trip, so it can be wrong by
 	// half of that round trip.
@@ -342,6 +351,7 @@ func (e *examination) clock(ctx context.Context, first reply) {
 	theirs := time.Duration(second.Time-first.Time) * time.Microsecond
 	rate := float64(theirs-own) / float64(own)
 	tolerance := float64(first.took()+second.took()) / 2 / float64(own)
+
 	found := fmt.Sprintf("%v from this machine's clock, rate %+.2f %% ± %.2f %%",
 		e.health.offset.Round(time.Millisecond), 100*rate, 100*tolerance)
 	switch off := max(rate, -rate); {
@@ -386,6 +396,7 @@ func (d *Diagnosis) number() {
 		advice = fmt.Sprintf("use %d or %d Redis nodes: an even number tolerates no more failures than one node fewer",
 			size-1, size+1)
 	}
+
 	failed := 0
 	for _, h := range d.Nodes {
 		if h.Verdict == Unfit {
@@ -401,6 +412,7 @@ func (d *Diagnosis) number() {
 		verdict = Unfit
 		advice = fmt.Sprintf("fix the errors above: no candidate is active with fewer than %d working Redis nodes", needed)
 	}
+
 	d.check("number", verdict, found, advice)
 }
 

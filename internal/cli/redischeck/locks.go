@@ -93,11 +93,13 @@ func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quaranti
 		}
 		return v
 	}
+
 	reason, _ := node.Fitness()
 	v.Ineligible = plaintext.Reply(reason)
 	v.LatencyMs = float64(r.took().Microseconds()) / 1000
 	v.FencingToken = r.Fence
 	v.QuarantineMs = r.quarantineLeft(quarantine).Milliseconds()
+
 	if r.Outcome == redlock.Held {
 		v.owner = r.Owner
 		v.HeldBy = ownerName(r.Owner)
@@ -140,6 +142,7 @@ func (l *Lock) count() {
 			l.TermToken = l.termToken(v.owner)
 		}
 	}
+
 	silent := l.Quorum.Size - l.Quorum.Answered
 	enough := l.Quorum.Answered >= l.Quorum.Needed
 	// A silent node may have a vote for any candidate.
@@ -150,6 +153,7 @@ func (l *Lock) count() {
 		l.TermToken = 0
 		l.NeverExpires = true
 	}
+
 	if enough {
 		slices.Sort(counters)
 		l.FencingToken = counters[len(counters)-l.Quorum.Needed]
@@ -213,9 +217,11 @@ func (n *Nodes) Locks(ctx context.Context, names Names) ([]string, error) {
 			}
 		}
 	}
+
 	if len(found) == 0 && failed != nil {
 		return nil, failed
 	}
+
 	locks := make([]string, 0, len(found))
 	for lock := range found {
 		locks = append(locks, lock)
