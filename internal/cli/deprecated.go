@@ -9,7 +9,8 @@ import (
 	"github.com/podlease/podlease/internal/exec/execcmd"
 )
 
-// This file has the commands and flags that only earlier releases need. The help does not list them.
+// This file has the commands and flags that only earlier releases need. The help does not list
+// them. Users' scripts and manifests may still use them after an update of the tool.
 
 func (t *tool) installCommand() *cobra.Command {
 	return t.command(&cobra.Command{

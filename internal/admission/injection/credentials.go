@@ -10,7 +10,8 @@ import (
 )
 
 // secretFile is a key of a quorum's Secret, with the flag that gets its path. The key counts for
-// all nodes. HOST.key and HOST_PORT.key count for one node.
+// all nodes. HOST.key and HOST_PORT.key count for one node. The controller or the user writes the
+// Secret, and the sidecar reads its files.
 type secretFile struct{ key, flag string }
 
 var secretFlags = []secretFile{

@@ -138,7 +138,7 @@ func (i *injector) addGate(condition corev1.PodConditionType) {
 
 // addMetadata describes the injection for the controller and the tool, and labels the Pod as a standby.
 func (i *injector) addMetadata() {
-	// An older sidecar may ignore the annotations priority-limit and conflict.
+	// The sidecar of an older, pinned image may ignore the annotations priority-limit and conflict.
 	followsAnnotations := i.settings.imageHasVersion()
 	raw := mustJSON(podview.Status{
 		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: followsAnnotations,

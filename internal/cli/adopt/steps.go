@@ -225,7 +225,8 @@ func (p *planner) awaitSidecars() string {
 	return p.awaitPods("--for=condition=Initialized", annotations.Injected)
 }
 
-// noNode is a label that no Kubernetes node has.
+// noNode is a label that no Kubernetes node has. A step of adopt writes it into a DaemonSet's
+// nodeSelector, so that Kubernetes ends all its Pods.
 const noNode = annotations.Prefix + "adoption"
 
 // stopAndStart returns the patches that end all Pods, and that let them start again.

@@ -163,6 +163,7 @@ func (w *pauseWait) cannotConfirm(p pod) bool { return w.whyNoConfirmation(p) !=
 
 // whyNoConfirmation returns the cause for cannotConfirm, or an empty string.
 func (w *pauseWait) whyNoConfirmation(p pod) string {
+	// A sidecar from before an upgrade, or from a pinned image, may not report Pause.
 	oldSidecar := p.answer.Pause == "" && p.inState(election.StatePaused, election.StateRan, election.StateShuttingDown)
 	switch {
 	case oldSidecar:

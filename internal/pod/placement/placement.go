@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Labels of the chart's Redis Pods.
+// Labels of the chart's Redis Pods. The controller and podlease doctor read them.
 const (
 	// Selector selects the Pods of all components of podlease.
 	Selector = "app.kubernetes.io/name=podlease,app.kubernetes.io/component"

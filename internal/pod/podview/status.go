@@ -11,7 +11,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// Status is the content of the annotation podlease.io/status.
+// Status is the content of the annotation podlease.io/status. The webhook writes it. The webhook,
+// the controller and the tool read it, and the sidecar reads App.
 type Status struct {
 	Version string `json:"version"`
 	Image   string `json:"image"`
