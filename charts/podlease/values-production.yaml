@@ -1,5 +1,5 @@
 # Values for production. Copy this file, and choose its size and zones as docs/install.md describes.
-# Give each later helm upgrade your copy, or --reuse-values.
+# Give each later helm upgrade --reuse-values.
 #
 # - It needs three machines, each with room for the requests below. With fewer, Redis Pods stay Pending.
 # - Do not add it to an installation without TLS: it would cut off the running sidecars, and their

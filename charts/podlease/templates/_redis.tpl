@@ -112,7 +112,7 @@ outlast an uninstall. Arguments: (list . $quorumName $quorum).
 {{- $closesTLS := and (has 6380 $open) (not $q.deploy.tls.enabled) -}}
 {{- $closesOnlyPort := and (has 6379 $open) (not (has 6380 $open)) $q.deploy.tls.only -}}
 {{- if and (or $closesTLS $closesOnlyPort) (include "podlease.hasNamespaceUser" (list $root $q)) -}}
-{{- $keep := ternary "pass the values of the installation that has left these Redis Pods, because --reuse-values cannot find them" "keep your values with --reuse-values, or pass your file of values" $root.Release.IsInstall -}}
+{{- $keep := ternary "pass the values of the installation that has left these Redis Pods, because --reuse-values cannot find them" "keep your values with --reuse-values" $root.Release.IsInstall -}}
 {{- $change := ternary "off" "on" $closesTLS -}}
 {{- fail (printf "quorums.%s.deploy.tls: these values close port %d of %s, so the apps of all sidecars that use it would stop: %s; to turn TLS %s, follow %s/blob/main/docs/redis.md#turn-tls-%s" $name (ternary 6380 6379 $closesTLS) $q.redis $keep $change $root.Chart.Home $change) -}}
 {{- end -}}
