@@ -108,6 +108,9 @@ var _ = Describe("With a hand-written drain hook, the image's own stop signal", 
 			func() {
 				Expect(s.Post(ctx, "/v1/drain")).Error().NotTo(HaveOccurred())
 				Eventually(c.Output).WithContext(ctx).Should(ContainSubstring("term ended"))
+				// The guard logs that before the keeper acts. A late keeper would read both orders at once, and
+				// rightly send only the image's signal.
+				Eventually(c.signals).WithContext(ctx).ShouldNot(BeEmpty())
 			},
 		}
 		if hookFirst {
