@@ -3,10 +3,10 @@ package recorder_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -33,13 +33,27 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Podlease-Fencing-Token", strconv.FormatUint(token, 10))
 }
 
+// patientConn has no deadline. The recorder ends a run at a late answer, so a stall of this process would
+// split the runs that the tests count.
+type patientConn struct{ net.Conn }
+
+func (patientConn) SetDeadline(time.Time) error { return nil }
+
+func serve(t *testing.T, f *fake) recorder.Dial {
+	t.Helper()
+	s := httptest.NewServer(f)
+	t.Cleanup(s.Close)
+	return func(ctx context.Context) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.Listener.Addr().String())
+		return patientConn{conn}, err
+	}
+}
+
 func watch(t *testing.T, fakes map[string]*fake) *recorder.Recorder {
 	t.Helper()
 	r := recorder.Start(time.Millisecond)
 	for name, f := range fakes {
-		s := httptest.NewServer(f)
-		t.Cleanup(s.Close)
-		r.Watch(name, strings.TrimPrefix(s.URL, "http://"))
+		r.WatchThrough(name, serve(t, f))
 	}
 	t.Cleanup(r.Stop)
 	return r
@@ -148,9 +162,7 @@ func TestReusedNameKeepsItsHistory(t *testing.T) {
 	r.Unwatch("a")
 	again := &fake{}
 	again.token.Store(2)
-	s := httptest.NewServer(again)
-	t.Cleanup(s.Close)
-	r.Watch("a", strings.TrimPrefix(s.URL, "http://"))
+	r.WatchThrough("a", serve(t, again))
 	wait(t, r, "a", 2, 1)
 	if runs := r.Runs(); len(runs) != 2 || runs[0].Token != 1 || runs[1].Token != 2 {
 		t.Errorf("runs %v, want one of token 1 and then one of token 2", runs)
