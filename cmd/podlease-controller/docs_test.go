@@ -58,7 +58,7 @@ func TestDocumentationListsWhatTheControllerHas(t *testing.T) {
 		"Flags":                     matches(`(?m)^  (--[a-z-]+)`, help.String()),
 		"Configuration":             matches(`json:"(\w+)`, source(t, "config")),
 		"Metrics of the controller": matches(`Name: +"(podlease_\w+)"`, source(t, "")),
-		"Events of the controller":  matches(`\.(?:Eventf|notify)\([^"]*"(\w+)"`, source(t, "")),
+		"Events of the controller":  matches(`\.(?:Eventf|addEvent)\([^"]*"(\w+)"`, source(t, "")),
 	} {
 		_, section, _ := strings.Cut(doc, "\n## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
