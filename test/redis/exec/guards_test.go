@@ -169,7 +169,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 		Eventually(old.Output).WithContext(ctx).Should(MatchRegexp(`"error".*may not kill.*sleep.*CAP_KILL`))
 		Expect(old.Output()).NotTo(ContainSubstring("killing"))
 		Expect(reasonOf(ctx, first)()).To(ContainSubstring("a process of the command still lives"))
-		old.killTree()
+		old.killCommand()
 		next.expectReady(ctx)
 	}, SpecTimeout(behaviour.Timeout))
 })

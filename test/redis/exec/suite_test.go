@@ -196,8 +196,14 @@ func (c *command) end() {
 	}
 }
 
-// killTree kills each process that has the file lock of the command.
+// killTree kills the command, and then podlease exec, which may have no time to confirm the stop.
 func (c *command) killTree() {
+	c.killCommand()
+	_ = c.Kill()
+}
+
+// killCommand kills each process that has the file lock of the command.
+func (c *command) killCommand() {
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/8")
 	for _, descriptor := range descriptors {
 		var pid int
@@ -206,7 +212,6 @@ func (c *command) killTree() {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
 	}
-	_ = c.Kill()
 }
 
 // readLog returns the text that the command wrote so far.
