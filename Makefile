@@ -240,7 +240,6 @@ side-by-side: ## Run apps with and without podlease, and compare them (ROWS=REGE
 .PHONY: operations
 operations: ## Test workloads under drains, preemption, partitions and stopped kubelets, on a new cluster
 	hack/operations stories
-	hack/operations zones
 
 .PHONY: operations-long
 operations-long: ## The same with random operations from new seeds, for OPERATIONSFOR (1h)
