@@ -2,7 +2,11 @@
 // them.
 package markdown
 
-import "strings"
+import (
+	"fmt"
+	"os"
+	"strings"
+)
 
 // Block is a code block between two lines of ```.
 type Block struct {
@@ -39,4 +43,24 @@ func Blocks(text string) []Block {
 		}
 	}
 	return found
+}
+
+// ReadCode returns the code of a file's blocks with this heading and language. An empty heading or
+// language matches all. Finding none is an error, or a test would run nothing after a heading changes.
+func ReadCode(path, heading, language string) (code []string, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, block := range Blocks(string(text)) {
+		underHeading := heading == "" || block.Heading == heading
+		inLanguage := language == "" || block.Language == language
+		if underHeading && inLanguage {
+			code = append(code, block.Code)
+		}
+	}
+	if len(code) == 0 {
+		return nil, fmt.Errorf("%s has no block ```%s under %q", path, language, heading)
+	}
+	return code, nil
 }

@@ -90,16 +90,11 @@ func kustomize(t *testing.T, dir string) []byte {
 
 // documented returns the code blocks of a language under a heading of a page. An empty heading means
 // the whole page.
-func documented(t *testing.T, page, heading, language string) (code []string) {
+func documented(t *testing.T, page, heading, language string) []string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/" + page)
+	code, err := markdown.ReadCode("../../../docs/"+page, heading, language)
 	if err != nil {
 		t.Fatal(err)
-	}
-	for _, block := range markdown.Blocks(string(text)) {
-		if block.Language == language && (heading == "" || block.Heading == heading) {
-			code = append(code, block.Code)
-		}
 	}
 	return code
 }

@@ -118,7 +118,7 @@ const migrationTime = 3 * time.Second
 
 // migrate runs the manual's commands under a heading, and returns when their migration began.
 func (a *app) migrate(kind, heading string) (began time.Time, output string) {
-	manual, err := os.ReadFile("../../../docs/how-to/migrate.md")
+	manual, err := markdown.ReadCode("../../../docs/how-to/migrate.md", heading, "")
 	a.Expect(err).NotTo(HaveOccurred())
 	a.write("migrate", fmt.Sprintf("#!/bin/sh\ntouch began && sleep %v\n", migrationTime.Seconds()))
 	script := []string{
@@ -126,10 +126,8 @@ func (a *app) migrate(kind, heading string) (began time.Time, output string) {
 		fmt.Sprintf(`kubectl() { command kubectl "$@" --namespace=%s; }`, a.namespace),
 		fmt.Sprintf(`podlease() { %q "$@" --namespace=%s; }`, podleaseTool, a.namespace),
 	}
-	for _, block := range markdown.Blocks(string(manual)) {
-		if block.Heading == heading {
-			script = append(script, strings.ReplaceAll(block.Code, "deployment", strings.ToLower(kind)))
-		}
+	for _, commands := range manual {
+		script = append(script, strings.ReplaceAll(commands, "deployment", strings.ToLower(kind)))
 	}
 	steps := exec.CommandContext(a.ctx, "sh", "-c", strings.Join(script, "\n"))
 	steps.Dir = a.dir

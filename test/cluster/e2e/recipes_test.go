@@ -2,7 +2,6 @@ package e2e_test
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -54,12 +53,9 @@ func (a *app) recipe(heading, language string) string {
 
 // documented is like recipe, for any page.
 func (a *app) documented(page, heading, language string) string {
-	text, err := os.ReadFile("../../../" + page)
+	code, err := markdown.ReadCode("../../../"+page, heading, language)
 	a.Expect(err).NotTo(HaveOccurred())
-	blocks := markdown.Blocks(string(text))
-	i := slices.IndexFunc(blocks, func(b markdown.Block) bool { return b.Heading == heading && b.Language == language })
-	a.Expect(i).NotTo(Equal(-1), "%s has no %s block under %q", page, language, heading)
-	return blocks[i].Code
+	return code[0]
 }
 
 // recipeFile returns the path of a file with the YAML of a recipe.

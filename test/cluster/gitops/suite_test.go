@@ -117,16 +117,10 @@ func render(name string, data any) string {
 }
 
 // documented returns the code blocks under a heading of a page in docs/.
-func documented(page, heading string) (code []string) {
+func documented(page, heading string) []string {
 	GinkgoHelper()
-	text, err := os.ReadFile(root + "/docs/" + page)
+	code, err := markdown.ReadCode(root+"/docs/"+page, heading, "")
 	Expect(err).NotTo(HaveOccurred())
-	for _, block := range markdown.Blocks(string(text)) {
-		if block.Heading == heading {
-			code = append(code, block.Code)
-		}
-	}
-	Expect(code).NotTo(BeEmpty(), "%s has no code under %q", page, heading)
 	return code
 }
 

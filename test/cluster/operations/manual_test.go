@@ -3,7 +3,6 @@ package operations_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -20,16 +19,11 @@ const repository = "../../../"
 
 // codeOf returns the first code block under a heading of a page in docs.
 func codeOf(page, heading string) (string, error) {
-	text, err := os.ReadFile(repository + "docs/" + page)
+	code, err := markdown.ReadCode(repository+"docs/"+page, heading, "")
 	if err != nil {
 		return "", err
 	}
-	for _, block := range markdown.Blocks(string(text)) {
-		if block.Heading == heading {
-			return block.Code, nil
-		}
-	}
-	return "", fmt.Errorf("docs/%s has no code under %q", page, heading)
+	return code[0], nil
 }
 
 // manifestOfRecipe replaces only the recipe's app, by one that writes a journal. The Deployment must be
