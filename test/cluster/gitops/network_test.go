@@ -3,6 +3,7 @@ package gitops_test
 import (
 	"context"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/podlease/podlease/internal/testkit/testcluster"
@@ -14,19 +15,21 @@ import (
 // frontend is the namespace from which the documented policy allows clients.
 const frontend = "frontend"
 
+// Ports in the rules of the documented policy.
+const apiServerPort, sidecarPort, firstPeerPort = 6443, 8484, 29000
+
 // documentedPolicy returns the NetworkPolicy of the documentation, with the address that a reader
-// must fill in. It omits each rule whose comment contains one of the words.
-func documentedPolicy(ctx context.Context, without ...string) string {
+// must fill in. It omits each rule that begins its list of ports with one of these.
+func documentedPolicy(ctx context.Context, without ...int) string {
 	GinkgoHelper()
-	endpoint := strings.Fields(get(ctx, "default", "endpointslice/kubernetes", "{..addresses[0]} {.ports[0].port}"))
-	policy := strings.NewReplacer("192.0.2.1", endpoint[0], "6443", endpoint[1]).
-		Replace(documented("platforms.md", "Namespaces that deny all traffic")[0])
-	for _, word := range without {
-		rule := regexp.MustCompile(`(?m)^  # .*` + word + `.*\n  - .*\n(    .*\n)*`)
+	policy := documented("platforms.md", "Namespaces that deny all traffic")[0]
+	for _, port := range without {
+		rule := regexp.MustCompile(`(?m)^  - (.*\n    )?ports: \[\{port: ` + strconv.Itoa(port) + `\b.*\n`)
 		Expect(policy).To(MatchRegexp(rule.String()))
 		policy = rule.ReplaceAllString(policy, "")
 	}
-	return policy
+	endpoint := strings.Fields(get(ctx, "default", "endpointslice/kubernetes", "{..addresses[0]} {.ports[0].port}"))
+	return strings.NewReplacer("192.0.2.1", endpoint[0], strconv.Itoa(apiServerPort), endpoint[1]).Replace(policy)
 }
 
 // request sends an HTTP request from the Pod "client" of a namespace.
@@ -77,7 +80,7 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 			Should(Equal(t.pod()))
 	}
 
-	DescribeTable("works with the documented policy", func(ctx context.Context, forward bool, without ...string) {
+	DescribeTable("works with the documented policy", func(ctx context.Context, forward bool, without ...int) {
 		w := start(ctx, forward, documentedPolicy(ctx, without...))
 		rolledOut(ctx, shop, orders)
 		first := w.works(ctx)
@@ -89,18 +92,18 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 			To(And(ContainSubstring("3 of 3 sidecars answer"), Not(ContainSubstring("peer-port-closed"))))
 		serves(ctx, w.handsOver(ctx, shop))
 	},
-		Entry("without the forwarder and its rules", false, "forwarder"),
+		Entry("without the forwarder and its rules", false, firstPeerPort),
 		Entry("with the forwarder", true),
 	)
 
 	It("makes status say unknown if only DNS and Redis are open", func(ctx context.Context) {
-		w := start(ctx, false, documentedPolicy(ctx, "API server", "status"))
+		w := start(ctx, false, documentedPolicy(ctx, apiServerPort, sidecarPort))
 		w.works(ctx)
 		Expect(tool(ctx, "status")).To(And(ContainSubstring("unknown"), Not(ContainSubstring("no Pod is active"))))
 	})
 
 	It("makes doctor find closed peer ports", func(ctx context.Context) {
-		w := start(ctx, true, documentedPolicy(ctx, "forwarder"))
+		w := start(ctx, true, documentedPolicy(ctx, firstPeerPort))
 		rolledOut(ctx, shop, orders)
 		w.works(ctx)
 		Eventually(ctx, tool).WithArguments("doctor").Should(ContainSubstring("peer-port-closed"))
