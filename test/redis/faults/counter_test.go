@@ -25,13 +25,27 @@ const (
 	increments    = 10_000
 	maxPerTerm    = 20
 	minNewHolders = 500
+
+	workerTTL        = 3 * time.Second
+	workerStopBudget = workerTTL / 4
 )
+
+// setInTime writes a value unless a deadline has passed, which is in microseconds since 1970. A lease
+// protects no write that comes after its stop budget, and a busy machine delays some for that long.
+// Unlike a fencing token, the deadline does not hide two leases that overlap.
+const setInTime = `
+local now = redis.call('TIME')
+if now[1] * 1e6 + now[2] > tonumber(ARGV[2]) then return 0 end
+redis.call('SET', KEYS[1], ARGV[1])
+return 1`
 
 // sharedCounter is a counter on a server without faults. The workers read it, and write the next
 // value.
 type sharedCounter struct {
 	client *redis.Client
+	stall  time.Duration // of one increment, between its read and its write
 	left   atomic.Int64  // increments that remain
+	late   atomic.Int64  // increments that the server has refused
 	half   chan struct{} // closed when half of the increments are done
 
 	mu      sync.Mutex
@@ -41,13 +55,18 @@ type sharedCounter struct {
 
 func newSharedCounter() *sharedCounter {
 	GinkgoHelper()
-	t := &sharedCounter{client: redistest.Start(GinkgoTB()).Client(), half: make(chan struct{}), next: make(chan struct{})}
+	opt := redistest.Start(GinkgoTB()).AdminOptions()
+	opt.MaxRetries = -1 // or the first copy of a repeated write could arrive in a later term
+	opt.DialTimeout, opt.ReadTimeout, opt.WriteTimeout = behaviour.Timeout, behaviour.Timeout, behaviour.Timeout
+	t := &sharedCounter{client: redis.NewClient(opt), half: make(chan struct{}), next: make(chan struct{})}
+	DeferCleanup(t.client.Close)
 	t.left.Store(increments)
 	return t
 }
 
-// increment adds one, without any protection. It returns false if no increments remain.
-func (t *sharedCounter) increment(ctx context.Context) (bool, error) {
+// increment adds one before the deadline, without any protection from other workers. It returns false
+// if no increments remain.
+func (t *sharedCounter) increment(ctx context.Context, deadline time.Time) (bool, error) {
 	left := t.left.Add(-1)
 	if left < 0 {
 		t.notify()
@@ -56,12 +75,21 @@ func (t *sharedCounter) increment(ctx context.Context) (bool, error) {
 	if left == increments/2 {
 		close(t.half)
 	}
+
 	value, err := t.client.Get(ctx, "counter").Int()
 	if err != nil && err != redis.Nil { //nolint:errorlint // go-redis returns it as it is
 		return false, err
 	}
 	runtime.Gosched()
-	return true, t.client.Set(ctx, "counter", value+1, 0).Err()
+	if left == increments*3/4 {
+		time.Sleep(t.stall)
+	}
+
+	inTime, err := t.client.Eval(ctx, setInTime, []string{"counter"}, value+1, deadline.UnixMicro()).Bool()
+	if !inTime {
+		t.late.Add(1)
+	}
+	return true, err
 }
 
 func (t *sharedCounter) value(ctx context.Context) int {
@@ -111,9 +139,8 @@ type worker struct {
 
 func newWorker(id int, servers []*redistest.Server, t *sharedCounter) *worker {
 	GinkgoHelper()
-	const ttl = 3 * time.Second
-	locker := behaviour.NewLocker(servers, ttl/10, redlock.Options{
-		TTL: ttl, StopBudget: ttl / 4, NodeTimeout: ttl / 10, Quarantine: ttl + time.Second,
+	locker := behaviour.NewLocker(servers, workerTTL/10, redlock.Options{
+		TTL: workerTTL, StopBudget: workerStopBudget, NodeTimeout: workerTTL / 10, Quarantine: workerTTL + time.Second,
 		KeyPrefix: "podlease:", Identity: fmt.Sprintf("worker-%d", id),
 	})
 	return &worker{id: id, locker: locker, counter: t, rng: rand.New(rand.NewPCG(1, uint64(id)))}
@@ -141,10 +168,12 @@ func (c *worker) work(ctx context.Context) error {
 
 func (c *worker) term(ctx context.Context, lease *redlock.Lease) error {
 	for range maxPerTerm/2 + c.rng.IntN(maxPerTerm/2+1) {
-		if !lease.Holding() {
+		now := time.Now() // first, so that a stall here makes the deadline earlier
+		remaining := lease.Remaining()
+		if remaining == 0 {
 			return nil
 		}
-		if more, err := c.counter.increment(ctx); err != nil || !more {
+		if more, err := c.counter.increment(ctx, now.Add(remaining+workerStopBudget)); err != nil || !more {
 			return err
 		}
 	}
@@ -178,6 +207,7 @@ var _ = Describe("A counter that 50 workers read and write", func() {
 		It(fmt.Sprintf("is exact with the lease, also if one of %d nodes is killed", size), func(ctx SpecContext) {
 			servers := redistest.Cluster(GinkgoTB(), size)
 			t := newSharedCounter()
+			t.stall = workerTTL + time.Second
 			all := make([]*worker, workers)
 			for i := range all {
 				all[i] = newWorker(i, servers, t)
@@ -189,10 +219,13 @@ var _ = Describe("A counter that 50 workers read and write", func() {
 					servers[0].Restart(true) // without it, there is no quorum
 				}
 			})
+
+			late := int(t.late.Load())
 			reportFigure(fmt.Sprintf("counter on %d nodes", size), fmt.Sprintf(
-				"%d, %d terms, %d changes of holder among %d workers, in %v",
-				t.value(ctx), len(t.holders), t.newHolders(), workers, (boottime.Now()-began).Round(time.Millisecond)))
-			Expect(t.value(ctx)).To(Equal(increments))
+				"%d and %d late, %d terms, %d changes of holder among %d workers, in %v",
+				t.value(ctx), late, len(t.holders), t.newHolders(), workers, (boottime.Now()-began).Round(time.Millisecond)))
+			Expect(t.value(ctx)).To(Equal(increments - late))
+			Expect(late).To(BeNumerically("<", increments/100))
 			Expect(t.newHolders()).To(BeNumerically(">=", minNewHolders))
 		}, SpecTimeout(10*behaviour.Timeout))
 	}
@@ -201,7 +234,7 @@ var _ = Describe("A counter that 50 workers read and write", func() {
 		t := newSharedCounter()
 		t.runWorkers(func(int) error {
 			for {
-				if more, err := t.increment(ctx); err != nil || !more {
+				if more, err := t.increment(ctx, time.Now().Add(behaviour.Timeout)); err != nil || !more {
 					return err
 				}
 			}
