@@ -85,10 +85,14 @@ func specsOfWorkloads() {
 
 	It("a parallel StatefulSet is updated completely although only its active Pod is Ready", func(ctx context.Context) {
 		w := workload{ns, "parallel"}
-		w.deploySet(ctx, 3, appsv1.ParallelPodManagement, "inject", "true", "readiness", "active")
-		v, from := w.watchRunning(ctx, 3)
+		replicas := 3
+		if kubernetesIsBefore(37) { // the update would stall: see docs/leadership.md
+			replicas = 2
+		}
+		w.deploySet(ctx, int32(replicas), appsv1.ParallelPodManagement, "inject", "true", "readiness", "active")
+		v, from := w.watchRunning(ctx, replicas)
 		w.waitOnlyReady(ctx, from)
-		w.restartSet(ctx)
+		w.restartSet(ctx, replicas)
 		to := v.active(ctx)
 		v.waitPublished(ctx, to)
 		w.waitOnlyReady(ctx, to)
@@ -99,7 +103,7 @@ func specsOfWorkloads() {
 		w := workload{ns, "one-by-one"}
 		w.deploySet(ctx, 3, appsv1.OrderedReadyPodManagement, "inject", "true")
 		v, _ := w.watchRunning(ctx, 3)
-		w.restartSet(ctx)
+		w.restartSet(ctx, 3)
 		w.rolledOut(ctx, "statefulset")
 		v.waitPublished(ctx, v.active(ctx))
 		v.expectOneLabel()
@@ -192,11 +196,15 @@ func specsOfExec(ns string) {
 	}, SpecTimeout(3*timeout))
 }
 
+func kubernetesIsBefore(minor uint) bool {
+	return version.MustParseGeneric(serverVersion()).LessThan(version.MajorMinor(1, minor))
+}
+
 // expectRestart deploys a workload, and calls lose, which must end the holder's lease and return
 // the time of that. All containers of the holder's Pod must restart.
 func expectRestart(ctx context.Context, ns string, lose func(w workload, holder recorder.Run) time.Duration) {
 	GinkgoHelper()
-	if version.MustParseGeneric(serverVersion()).LessThan(version.MajorMinor(1, 36)) {
+	if kubernetesIsBefore(36) {
 		Skip("on-loss: restart needs Kubernetes 1.36: set KUBE_VERSION=newest")
 	}
 	w := workload{ns, "restarted"}
@@ -278,7 +286,7 @@ func (w workload) cronJob(ctx context.Context) {
 }
 
 // restartSet restarts a StatefulSet, and waits until all its Pods have the new revision.
-func (w workload) restartSet(ctx context.Context) {
+func (w workload) restartSet(ctx context.Context, replicas int) {
 	GinkgoHelper()
 	start := boottime.Now()
 	w.kubectl(ctx, "rollout", "restart", "statefulset/"+w.name)
@@ -289,5 +297,5 @@ func (w workload) restartSet(ctx context.Context) {
 		g.Expect(set.Status.UpdatedReplicas).To(Equal(*set.Spec.Replicas))
 	}).WithContext(ctx).WithTimeout(timeout).WithPolling(100 * time.Millisecond).Should(Succeed())
 	report("all Pods of the new revision after", "%v", (boottime.Now() - start).Round(time.Millisecond))
-	w.waitRunning(ctx, 3)
+	w.waitRunning(ctx, replicas)
 }
