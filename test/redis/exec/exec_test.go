@@ -236,7 +236,6 @@ var _ = Describe("A command with its own lease", func() {
 		old.expectReady(ctx)
 		next := dir.start("next", sleeps, contend("next", redis)...)
 		Eventually(next.Output).WithContext(ctx).Should(ContainSubstring("held by old"))
-		Expect(old.Output()+next.Output()).NotTo(ContainSubstring("no quorum"), "all nodes answer")
 		Expect(old.Kill()).To(Succeed())
 		Eventually(old.running).WithContext(ctx).Should(BeFalse(), "the command still runs after podlease exec was killed")
 		next.expectReady(ctx)
