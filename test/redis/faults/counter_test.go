@@ -44,36 +44,43 @@ return 1`
 type sharedCounter struct {
 	client *redis.Client
 	stall  time.Duration // of one increment, between its read and its write
-	left   atomic.Int64  // increments that remain
+	todo   chan int      // the numbers of the increments that wait for a worker
+	done   atomic.Int64  // increments that the server has accepted
 	late   atomic.Int64  // increments that the server has refused
 	half   chan struct{} // closed when half of the increments are done
+	all    chan struct{} // closed when all are done
 
 	mu      sync.Mutex
 	holders []int         // the worker of each term
-	next    chan struct{} // closed when the next term begins, or when no increments remain
+	next    chan struct{} // closed when the next term begins
 }
 
 func newSharedCounter() *sharedCounter {
 	GinkgoHelper()
 	opt := redistest.Start(GinkgoTB()).AdminOptions()
 	opt.MaxRetries = -1 // or the first copy of a repeated write could arrive in a later term
-	opt.DialTimeout, opt.ReadTimeout, opt.WriteTimeout = behaviour.Timeout, behaviour.Timeout, behaviour.Timeout
-	t := &sharedCounter{client: redis.NewClient(opt), half: make(chan struct{}), next: make(chan struct{})}
+	opt.DialTimeout = behaviour.Timeout
+	opt.ReadTimeout = behaviour.Timeout
+	opt.WriteTimeout = behaviour.Timeout
+	t := &sharedCounter{
+		client: redis.NewClient(opt), todo: make(chan int, increments),
+		half: make(chan struct{}), all: make(chan struct{}), next: make(chan struct{}),
+	}
 	DeferCleanup(t.client.Close)
-	t.left.Store(increments)
+	for n := range increments {
+		t.todo <- n
+	}
 	return t
 }
 
 // increment adds one before the deadline, without any protection from other workers. It returns false
-// if no increments remain.
+// if no increment waits for a worker.
 func (t *sharedCounter) increment(ctx context.Context, deadline time.Time) (bool, error) {
-	left := t.left.Add(-1)
-	if left < 0 {
-		t.notify()
+	var n int
+	select {
+	case n = <-t.todo:
+	default:
 		return false, nil
-	}
-	if left == increments/2 {
-		close(t.half)
 	}
 
 	value, err := t.client.Get(ctx, "counter").Int()
@@ -81,15 +88,27 @@ func (t *sharedCounter) increment(ctx context.Context, deadline time.Time) (bool
 		return false, err
 	}
 	runtime.Gosched()
-	if left == increments*3/4 {
+	if n == increments/4 {
 		time.Sleep(t.stall)
 	}
 
 	inTime, err := t.client.Eval(ctx, setInTime, []string{"counter"}, value+1, deadline.UnixMicro()).Bool()
+	if err != nil {
+		return false, err
+	}
 	if !inTime {
 		t.late.Add(1)
+		t.todo <- n + increments // with its old number, it could stall again
+		return true, nil
 	}
-	return true, err
+
+	switch t.done.Add(1) {
+	case increments / 2:
+		close(t.half)
+	case increments:
+		close(t.all)
+	}
+	return true, nil
 }
 
 func (t *sharedCounter) value(ctx context.Context) int {
@@ -101,17 +120,9 @@ func (t *sharedCounter) value(ctx context.Context) int {
 
 // beginTerm records a new term. It returns a channel that is closed when the next term begins.
 func (t *sharedCounter) beginTerm(id int) (next <-chan struct{}) {
-	next = t.notify()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.holders = append(t.holders, id)
-	return next
-}
-
-// notify wakes the workers that wait for the next term.
-func (t *sharedCounter) notify() (next <-chan struct{}) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	close(t.next)
 	t.next = make(chan struct{})
 	return t.next
@@ -148,7 +159,7 @@ func newWorker(id int, servers []*redistest.Server, t *sharedCounter) *worker {
 
 // work acquires the lease repeatedly, until no increments remain.
 func (c *worker) work(ctx context.Context) error {
-	for c.counter.left.Load() > 0 {
+	for c.counter.done.Load() < increments {
 		lease, err := c.locker.Acquire(ctx, "counter")
 		if err != nil {
 			return err
@@ -160,6 +171,7 @@ func (c *worker) work(ctx context.Context) error {
 		_ = lease.Release(ctx) // fails on a node that is down
 		select {               // so that another worker acquires the lease
 		case <-next:
+		case <-c.counter.all:
 		case <-ctx.Done():
 		}
 	}
@@ -220,12 +232,11 @@ var _ = Describe("A counter that 50 workers read and write", func() {
 				}
 			})
 
-			late := int(t.late.Load())
 			reportFigure(fmt.Sprintf("counter on %d nodes", size), fmt.Sprintf(
-				"%d and %d late, %d terms, %d changes of holder among %d workers, in %v",
-				t.value(ctx), late, len(t.holders), t.newHolders(), workers, (boottime.Now()-began).Round(time.Millisecond)))
-			Expect(t.value(ctx)).To(Equal(increments - late))
-			Expect(late).To(BeNumerically("<", increments/100))
+				"%d, %d writes repeated, %d terms, %d changes of holder among %d workers, in %v",
+				t.value(ctx), t.late.Load(), len(t.holders), t.newHolders(), workers,
+				(boottime.Now()-began).Round(time.Millisecond)))
+			Expect(t.value(ctx)).To(Equal(increments))
 			Expect(t.newHolders()).To(BeNumerically(">=", minNewHolders))
 		}, SpecTimeout(10*behaviour.Timeout))
 	}
