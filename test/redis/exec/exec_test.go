@@ -243,6 +243,16 @@ var _ = Describe("A command with its own lease", func() {
 		expectNoOverlap(next)
 	}, SpecTimeout(behaviour.Timeout))
 
+	It("reports no missing quorum while its connections open", func(ctx SpecContext) {
+		const patient = "--node-timeout=30s" // or a busy machine could really cost the quorum
+		dir, redis := newLockDir(), nodes(3)
+		old := dir.start("old", sleeps, contend("old", redis, patient)...)
+		old.expectReady(ctx)
+		next := dir.start("next", sleeps, contend("next", redis, patient)...)
+		Eventually(next.Output).WithContext(ctx).Should(ContainSubstring("held by old"))
+		Expect(old.Output() + next.Output()).NotTo(ContainSubstring("no quorum"))
+	}, SpecTimeout(behaviour.Timeout))
+
 	It("keeps the lease until it ends, also if that takes longer than a TTL after SIGTERM", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(3)
 		slow := `trap "sleep 4; echo done >>\"$LOG\"; exit 5" TERM; echo ready >>"$LOG"; while :; do sleep 0.05; done`
