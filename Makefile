@@ -204,14 +204,14 @@ faults-long: ## Test random faults from new seeds for FAULTSFOR (20m); writes bu
 	@mkdir -p build
 	$(FAULTS) --focus "Many kinds of faults at random|frozen for two TTLs" ./test/redis/faults -- \
 	  -faults.for=$(FAULTSFOR) -faults.seed=$(FAULTSSEED) -faults.seeds=0 -faults.rounds=200 \
-	  -faults.counted=$(CURDIR)/build/faults.txt
+	  -faults.counted="$(CURDIR)/build/faults.txt"
 
 .PHONY: faults-broken
 faults-broken: ## Turn the quarantine off and test until two candidates are active at once (at most 10 minutes)
 	@hack/packages redis-server:redis-server
 	@mkdir -p build
 	$(FAULTS) --focus "with the quarantine off" ./test/redis/faults -- \
-	  -faults.broken=10m -faults.seed=$(FAULTSSEED) -faults.counted=$(CURDIR)/build/faults.txt
+	  -faults.broken=10m -faults.seed=$(FAULTSSEED) -faults.counted="$(CURDIR)/build/faults.txt"
 
 .PHONY: integration-long
 integration-long: ## Run a hundred rounds and check how fast hand-overs are (10 minutes on an idle machine)
@@ -281,7 +281,7 @@ image-%: build/image
 
 .PHONY: build/image
 build/image:
-	cd hack/image && go build -o $(CURDIR)/$@ .
+	cd hack/image && go build -o "$(CURDIR)/$@" .
 
 .PHONY: dockerfile-proof
 dockerfile-proof: ## Build every target of the Dockerfile, without pulling a base image
@@ -350,7 +350,7 @@ scale: ## Measure the controller with PODS Pods (50000), INJECTED of them with t
 bench-build:
 	@hack/packages redis-server:redis-server haproxy:haproxy
 	@CGO_ENABLED=0 go build -trimpath -o $(BIN)/ ./cmd/podlease-sidecar ./cmd/podlease-forwarder
-	@mkdir -p build && cd test/bench && CGO_ENABLED=0 go build -o $(CURDIR)/$(BIN)/ . ./redsyncloop
+	@mkdir -p build && cd test/bench && CGO_ENABLED=0 go build -o "$(CURDIR)/$(BIN)/" . ./redsyncloop
 
 ##@ Change the code
 
@@ -358,7 +358,7 @@ bench-build:
 lint: $(GOLANGCI_LINT) ## Check the code, and which package imports what
 	go test -count 1 -vet=off ./internal
 	@for m in $(MODULES); do \
-	  (cd $$m && echo "lint $$m" && $(CURDIR)/$(GOLANGCI_LINT) run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
+	  (cd $$m && echo "lint $$m" && "$(CURDIR)/$(GOLANGCI_LINT)" run --config "$(CURDIR)/.golangci.yml" ./...) || exit 1; done
 
 .PHONY: lint-scripts
 lint-scripts: $(ACTIONLINT) ## Check the shell scripts and the GitHub workflows
@@ -370,7 +370,7 @@ lint-scripts: $(ACTIONLINT) ## Check the shell scripts and the GitHub workflows
 
 .PHONY: fmt
 fmt: $(GOLANGCI_LINT) ## Format the code
-	@for m in $(MODULES); do (cd $$m && $(CURDIR)/$(GOLANGCI_LINT) fmt --config $(CURDIR)/.golangci.yml ./...); done
+	@for m in $(MODULES); do (cd $$m && "$(CURDIR)/$(GOLANGCI_LINT)" fmt --config "$(CURDIR)/.golangci.yml" ./...); done
 
 .PHONY: chart-readme
 chart-readme: $(HELM_DOCS) ## Generate the README of the chart from its values
@@ -394,16 +394,16 @@ clean: ## Remove everything that was built
 	rm -rf $(BIN) build
 
 $(GOTESTSUM): hack/tools/go.mod
-	cd hack/tools && go build -o $(CURDIR)/$@ gotest.tools/gotestsum
+	cd hack/tools && go build -o "$(CURDIR)/$@" gotest.tools/gotestsum
 
 $(GOLANGCI_LINT): hack/tools/go.mod
-	cd hack/tools && go build -o $(CURDIR)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	cd hack/tools && go build -o "$(CURDIR)/$@" github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 $(HELM_UNITTEST): hack/tools/chart/go.mod
-	cd hack/tools/chart && go build -o $(CURDIR)/$@ github.com/helm-unittest/helm-unittest/cmd/helm-unittest
+	cd hack/tools/chart && go build -o "$(CURDIR)/$@" github.com/helm-unittest/helm-unittest/cmd/helm-unittest
 
 $(HELM_DOCS): hack/tools/chart/go.mod
-	cd hack/tools/chart && go build -o $(CURDIR)/$@ github.com/norwoodj/helm-docs/cmd/helm-docs
+	cd hack/tools/chart && go build -o "$(CURDIR)/$@" github.com/norwoodj/helm-docs/cmd/helm-docs
 
 $(RELEASE_TOOLS) $(ACTIONLINT) $(GOVULNCHECK): hack/tools/release/go.mod
-	cd hack/tools/release && go build -o $(CURDIR)/$@ "$$(go list tool | grep '/$(@F)$$')"
+	cd hack/tools/release && go build -o "$(CURDIR)/$@" "$$(go list tool | grep '/$(@F)$$')"
