@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strings"
 )
@@ -26,12 +27,23 @@ type Config struct {
 	Binary string
 }
 
+// Program returns the name of this machine's server: redis-server, or valkey-server if only that
+// exists. hack/packages checks the version of the same one.
+func Program() string {
+	for _, name := range []string{"redis-server", "valkey-server"} {
+		if _, err := exec.LookPath(name); err == nil {
+			return name
+		}
+	}
+	return "redis-server"
+}
+
 // Option changes the configuration of a server.
 type Option func(*Config)
 
 // NewConfig applies options to the defaults.
 func NewConfig(options ...Option) Config {
-	cfg := Config{Binary: "redis-server"}
+	cfg := Config{Binary: Program()}
 	for _, o := range options {
 		o(&cfg)
 	}

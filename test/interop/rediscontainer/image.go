@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/moby/moby/client"
+
+	"github.com/podlease/podlease/internal/testkit/redistest"
 )
 
 const (
@@ -32,7 +34,7 @@ func image(ctx context.Context, docker *client.Client) (string, error) {
 			return name, nil
 		}
 	}
-	program, err := exec.LookPath("redis-server")
+	program, err := exec.LookPath(redistest.Program())
 	if err != nil {
 		return publicImage, pullImage(ctx, docker)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/need"
+	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -33,7 +34,7 @@ var (
 var program, execProgram, forwarderProgram, toolProgram sidecartest.Program
 
 func TestFaults(t *testing.T) {
-	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, redistest.Program(), "redis-server")
 	RegisterFailHandler(Fail)
 	RunSpecs(t, "Faults", Label("faults"))
 }

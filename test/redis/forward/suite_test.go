@@ -34,7 +34,7 @@ var (
 )
 
 func TestForward(t *testing.T) {
-	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, redistest.Program(), "redis-server")
 	need.Program(t, "python3", "python3")
 	suite.Run(t, "Forward", 4)
 }

@@ -25,7 +25,7 @@ var (
 )
 
 func TestIntegration(t *testing.T) {
-	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, redistest.Program(), "redis-server")
 	suite.Run(t, "Integration", 3)
 }
 

@@ -34,7 +34,7 @@ import (
 var sidecarProgram, tool sidecartest.Program
 
 func TestTenants(t *testing.T) {
-	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, redistest.Program(), "redis-server")
 	suite.Run(t, "Tenants of one quorum", 2)
 }
 

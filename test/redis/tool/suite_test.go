@@ -20,7 +20,7 @@ import (
 var sidecarProgram, tool sidecartest.Program
 
 func TestTool(t *testing.T) {
-	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, redistest.Program(), "redis-server")
 	suite.Run(t, "Tool", 2)
 }
 
