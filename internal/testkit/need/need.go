@@ -3,6 +3,7 @@
 package need
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"testing"
@@ -18,6 +19,15 @@ func Skip(tb testing.TB, reason string) {
 		tb.Fatalf("%s is set, so this test must run, but %s", allVariable, reason)
 	}
 	tb.Skip(reason)
+}
+
+// Command tries a right with a command, and skips the test if that fails. The user's ID proves no
+// right: root in a container lacks many.
+func Command(tb testing.TB, right, program string, args ...string) {
+	tb.Helper()
+	if out, err := exec.CommandContext(tb.Context(), program, args...).CombinedOutput(); err != nil {
+		Skip(tb, fmt.Sprintf("this system refuses %s: %v: %s", right, err, out))
+	}
 }
 
 // Program returns the path of a program, or skips the test and names the Debian package that has it.

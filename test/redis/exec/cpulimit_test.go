@@ -30,7 +30,7 @@ func withCPULimit(millicores int) []string {
 			return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group}
 		}
 	}
-	need.Skip(GinkgoTB(), "only root can make a cgroup with a CPU limit")
+	need.Skip(GinkgoTB(), "this system refuses a new cgroup with a CPU limit: run as root, outside a container")
 	return nil
 }
 

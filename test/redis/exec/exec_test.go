@@ -373,16 +373,13 @@ var _ = Describe("podlease exec", func() {
 	}, SpecTimeout(behaviour.Timeout))
 })
 
-// unshare returns the beginning of a command line that runs in new namespaces. A user without root
-// gets them inside a user namespace. If the system forbids that too, the spec is skipped.
+// unshare returns the beginning of a command line that runs in new namespaces. Without that right,
+// it gets them inside a user namespace. If the system forbids that too, the spec is skipped.
 func unshare(ctx context.Context, flags ...string) []string {
 	GinkgoHelper()
-	if os.Geteuid() != 0 {
+	if exec.CommandContext(ctx, "unshare", append(flags, "true")...).Run() != nil {
 		flags = append(flags, "--user", "--map-root-user")
-	}
-	out, err := exec.CommandContext(ctx, "unshare", append(flags, "true")...).CombinedOutput()
-	if err != nil {
-		need.Skip(GinkgoTB(), "this system refuses new namespaces: "+string(out))
+		need.Command(GinkgoTB(), "new namespaces", "unshare", append(flags, "true")...)
 	}
 	return append([]string{"unshare"}, flags...)
 }

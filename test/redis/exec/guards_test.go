@@ -1,7 +1,9 @@
 package exec_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -21,14 +23,28 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// givesUpRoot ignores SIGTERM. The change of its user clears its Pdeathsig.
+// givesUpRoot ignores SIGTERM. The change of its user clears its Pdeathsig. It also hides its
+// descriptors from all who lack CAP_SYS_PTRACE, so the command notes its process ID for lockFiles
+// and killCommand.
 const givesUpRoot = lockFiles + `trap "" TERM
+echo $$ >"$ALIVE.pid"; : >"$SHARED.$$"
 exec setpriv --reuid=65534 sh -c 'echo ready; exec sleep 600' >>"$LOG"`
 
-func needRoot() {
-	if os.Geteuid() != 0 {
-		need.Skip(GinkgoTB(), "only root can start a command that changes its user")
-	}
+// needOtherUser tries to start a process of another user, and to kill it. setpriv can clear the
+// groups only with root's rights, so the check also fails for a test that runs as that user.
+func needOtherUser() {
+	GinkgoHelper()
+	need.Command(GinkgoTB(), "to start and kill a process of another user", "sh", "-c",
+		`pid=$(setpriv --reuid=65534 --clear-groups sh -c 'sleep 60 >&- 2>&- & echo $!') && kill "$pid"`)
+}
+
+// withoutCapKill returns a wrapper for a program that may not kill givesUpRoot.
+func withoutCapKill() []string {
+	GinkgoHelper()
+	needOtherUser()
+	const drop = "--bounding-set=-kill"
+	need.Command(GinkgoTB(), "to drop CAP_KILL", "setpriv", drop, "sh", "-c", "! setpriv --dump | grep -w kill")
+	return []string{"setpriv", drop}
 }
 
 func stepDown(ctx context.Context, s *sidecartest.Sidecar) {
@@ -60,13 +76,16 @@ func debug(pid int) {
 		runtime.LockOSThread() // the end of this thread detaches
 		for _, thread := range threads {
 			id, _ := strconv.Atoi(thread.Name())
-			_ = unix.PtraceSeize(id)
-			attached <- unix.PtraceInterrupt(id)
+			attached <- cmp.Or(unix.PtraceSeize(id), unix.PtraceInterrupt(id))
 		}
 		<-done
 	}()
 	for range threads {
-		Expect(<-attached).To(Succeed())
+		err := <-attached
+		if errors.Is(err, os.ErrPermission) {
+			need.Skip(GinkgoTB(), "this system refuses ptrace: "+err.Error())
+		}
+		Expect(err).NotTo(HaveOccurred())
 	}
 }
 
@@ -98,7 +117,7 @@ var _ = Describe("A command under a valid lease", func() {
 var _ = Describe("A command ends before its successor starts", func() {
 	DescribeTable("with its own lease", func(ctx SpecContext, script string, sig syscall.Signal) {
 		if script == givesUpRoot {
-			needRoot()
+			needOtherUser()
 		}
 		dir, redis := newLockDir(), nodes(1)
 		old := dir.startIn([]string{"setsid"}, "old", script, contend("old", redis, shortLease)...)
@@ -158,10 +177,9 @@ var _ = Describe("A command ends before its successor starts", func() {
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("when podlease exec may not kill it, which the log says", func(ctx SpecContext) {
-		needRoot()
 		dir, redis := newLockDir(), nodes(1)
 		first := sidecar("first", redis, shortBudget)
-		old := dir.startIn([]string{"setpriv", "--bounding-set=-kill"}, "old", givesUpRoot, follow(first)...)
+		old := dir.startIn(withoutCapKill(), "old", givesUpRoot, follow(first)...)
 		old.expectReady(ctx)
 		next := dir.start("next", sleeps, contend("next", redis)...)
 		stepDown(ctx, first)

@@ -157,8 +157,9 @@ var _ = Describe("A run", func() {
 	It("ends with code 74 if too few nodes can record it", func(ctx SpecContext) {
 		redis := nodes(3)
 		// While the command runs, the key of the record gets another type on two nodes.
-		spoil := fmt.Sprintf("for port in %s %s; do redis-cli -p $port lpush podlease:report:run:noon x; done",
-			port(redis[0]), port(redis[1]))
+		spoil := fmt.Sprintf(`for port in %s %s; do
+			bash -c "exec <>/dev/tcp/127.0.0.1/$port; echo lpush podlease:report:run:noon x >&0; read -r"
+		done`, port(redis[0]), port(redis[1]))
 		code, stderr := newHost("host-a", redis).do(ctx, "report", "noon", spoil)
 		Expect(code).To(Equal(74), stderr)
 		Expect(stderr).To(ContainSubstring("may run again"))

@@ -160,7 +160,7 @@ var _ = Describe("A wrong password", func() {
 		page, err := os.ReadFile("../../../docs/reference/exec.md")
 		Expect(err).NotTo(HaveOccurred())
 		line := strings.NewReplacer(
-			"/usr/local/bin/podlease", "exec "+string(tool), "/usr/local/bin/report", "echo ran", `\%`, "%",
+			"/usr/local/bin/podlease", "exec '"+string(tool)+"'", "/usr/local/bin/report", "echo ran", `\%`, "%",
 			"a:6379", redis[0].Addr(), "b:6379", redis[1].Addr(), "c:6379", redis[2].Addr(),
 		).Replace(string(regexp.MustCompile(`/usr/local/bin/podlease exec .*a:6379,b:6379,c:6379.*`).Find(page)))
 		code, stdout, stderr, err := sidecartest.Program("sh").Run(ctx, credentials, "-c", line)

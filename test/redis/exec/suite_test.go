@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,7 +36,7 @@ var (
 var programs = flag.String("exec.programs", "", "test the programs in this folder instead of building them")
 
 func TestExec(t *testing.T) {
-	need.Program(t, "redis-server", "redis-server")
+	need.Program(t, redistest.Program(), "redis-server")
 	need.Program(t, "python3", "python3")
 	suite.Run(t, "Exec", 5)
 }
@@ -132,7 +133,8 @@ const lockFiles = `
 exec 8>>"$ALIVE"; flock 8
 exec 9>>"$SHARED"; flock -n 9 || {
 	for p in /proc/[0-9]*; do
-		[ $p != /proc/$$ ] && [ $p/fd/9 -ef "$SHARED" ] && grep -qs '` + notKilled + `' $p/status &&
+		[ $p/fd/9 -ef "$SHARED" ] || [ -e "$SHARED.${p#/proc/}" ] || continue
+		[ $p != /proc/$$ ] && grep -qs '` + notKilled + `' $p/status &&
 			{ echo overlap >>"$LOG"; exit 99; }
 	done
 	flock 9
@@ -204,6 +206,10 @@ func (c *command) killTree() {
 
 // killCommand kills each process that has the file lock of the command.
 func (c *command) killCommand() {
+	noted, _ := os.ReadFile(c.alive + ".pid") // see givesUpRoot
+	if pid, err := strconv.Atoi(strings.TrimSpace(string(noted))); err == nil && c.running() {
+		_ = syscall.Kill(pid, syscall.SIGKILL)
+	}
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/8")
 	for _, descriptor := range descriptors {
 		var pid int

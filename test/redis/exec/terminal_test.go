@@ -25,7 +25,7 @@ import (
 const (
 	ctrlC, ctrlS, ctrlZ = "\x03", "\x13", "\x1a"
 	// guarded is what a user types to run the terminal's job under podlease exec.
-	guarded = `$EXEC -- bash -c "$JOB"`
+	guarded = `"$PROGRAM" exec $FLAGS -- bash -c "$JOB"`
 	// works writes all the time, also from another session. Without its trap, bash ignores a Ctrl-C
 	// that comes just after the end of a sleep.
 	works = lockFiles + `trap exit INT; work='while echo work >>"$LOG"; do sleep 0.02; done'
@@ -34,6 +34,9 @@ setsid sh -c "echo ready >>$LOG; $work" & seq 100; eval "$work"`
 	waits = lockFiles + `exec cat <(echo ready; exec sleep 600) >>"$LOG"`
 	// prompts asks the user, as ssh and sudo do.
 	prompts = lockFiles + `echo ready >>"$LOG"; read -r word </dev/tty; echo "got $word" >>"$LOG"`
+	// pager uses the terminal as less does: it changes the mode, and shows a page for each key.
+	pager = `bash -c 'stty -icanon -echo </dev/tty; ` +
+		`while mapfile -n 20 page; do printf %s "${page[@]}"; read -rn 1 </dev/tty || exit; done'`
 )
 
 // terminal is an interactive bash on a pseudo-terminal.
@@ -68,7 +71,7 @@ func (d lockDir) terminal(ctx context.Context, line, job string, flags ...string
 		"sh", "-c", "PS1='prompt> ' exec bash --norc --noediting -i >&0 2>&0")
 	cmd.Stdin, cmd.SysProcAttr = slave, &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	cmd.Env = sidecartest.Environment("ALIVE="+t.job.alive, "SHARED="+d.file("shared"), "LOG="+t.job.log, "JOB="+job,
-		"EXEC="+string(programFor(flags))+" exec "+strings.Join(flags, " "), "TERM=vt100", "HISTFILE=", "LESSHISTFILE=-")
+		"PROGRAM="+string(programFor(flags)), "FLAGS="+strings.Join(flags, " "), "TERM=vt100", "HISTFILE=")
 	var err error
 	t.job.Process, err = child.Start(cmd)
 	Expect(err).NotTo(HaveOccurred())
@@ -167,7 +170,7 @@ var _ = Describe("podlease exec on a terminal", func() {
 	It("leaves the keyboard to a pager, and still stops the job", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(1)
 		first := sidecar("first", redis)
-		t := dir.terminal(ctx, guarded+" | less", works, follow(first)...)
+		t := dir.terminal(ctx, guarded+" | "+pager, works, follow(first)...)
 		t.expect(ctx, `\n20\r`)
 		t.press(" ")
 		t.expect(ctx, `\n40\r`)
@@ -182,7 +185,7 @@ var _ = Describe("podlease exec on a terminal", func() {
 		Expect(t.job.readLog()).To(HaveSuffix("got yes\n"))
 	},
 		Entry("with redirected input", guarded+" </dev/null"),
-		Entry("under timeout", `$EXEC -- timeout 50 bash -c "$JOB" </dev/null`),
+		Entry("under timeout", `"$PROGRAM" exec $FLAGS -- timeout 50 bash -c "$JOB" </dev/null`),
 		Entry("and returns the terminal to a script", "bash -c '"+guarded+" </dev/null; read -r'"),
 	)
 
