@@ -63,7 +63,7 @@ func Tool(tb testing.TB, name string) string {
 			return path
 		}
 	}
-	need.Skip(tb, name+" is missing: run test/cluster/cluster build kube-apiserver etcd "+name)
+	need.Skip(tb, name+" is missing: put it in PATH, or run test/cluster/cluster build "+name)
 	return ""
 }
 
