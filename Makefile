@@ -34,6 +34,9 @@ FAULTS := go run github.com/onsi/ginkgo/v2/ginkgo --procs 3 --no-color --timeout
 GOTESTSUM_FLAGS ?= --format pkgname
 # The compiler is faster if it collects its garbage only near a limit. Go's cache ignores these settings.
 COMPILING := GOGC=800 GOMEMLIMIT=1GiB hack/with-progress compiling
+# Arguments of hack/packages. The chart's commands and the benchmarks need the name redis-server itself.
+REDIS := redis-server,valkey-server:redis-server
+TEST_PROGRAMS := $(REDIS) python3:python3 flock:util-linux awk:gawk xargs:findutils
 
 ##@ Use
 
@@ -78,11 +81,12 @@ demo-kubernetes: ## Count failed connections in hand-overs, on $KUBECONFIG, kind
 .PHONY: linux
 linux:
 	@[[ $$(uname -s) == Linux ]] || { echo "the tests need Linux, not $$(uname -s): run them in a container or a VM" >&2; exit 2; }
+	@go list -m >/dev/null || { echo "the tests need Go 1.26 or later: see https://go.dev/doc/install" >&2; exit 2; }
 
 .PHONY: test
 test: linux ## Run the unit tests of every program, and the tests on real Redis
 	@echo "Running the unit tests and the tests on real Redis. On two cores, a first run takes about 10 minutes, later ones 3."
-	@hack/with-progress installing hack/packages redis-server:redis-server python3:python3
+	@hack/with-progress installing hack/packages $(TEST_PROGRAMS)
 	@$(COMPILING) $(MAKE) --silent $(GOTESTSUM)
 	@$(COMPILING) hack/test compile
 	@hack/with-progress testing $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test all
@@ -104,7 +108,7 @@ test-unit: linux $(GOTESTSUM) ## Run the unit tests and the tests in virtual tim
 
 .PHONY: test-race
 test-race: linux $(GOTESTSUM) ## Run the concurrent tests of `make test` with the race detector
-	@hack/packages redis-server:redis-server gcc:build-essential python3:python3
+	@hack/packages $(TEST_PROGRAMS) gcc:build-essential
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test race
 
 .PHONY: gate
@@ -117,23 +121,28 @@ test-slow: ## Run the checks that the gate leaves out, for hours (as root, with 
 
 .PHONY: test-integration
 test-integration: linux $(GOTESTSUM) ## Run the tests on real Redis
-	@hack/packages redis-server:redis-server gcc:build-essential python3:python3
+	@hack/packages $(TEST_PROGRAMS) gcc:build-essential
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test integration
 
 .PHONY: test-load
 test-load: linux $(GOTESTSUM) ## Test the library with 10 000 goroutines and 100 000 locks, on real Redis
-	@hack/packages redis-server:redis-server
+	@hack/packages $(REDIS)
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test load
 
 .PHONY: test-interop
 test-interop: $(GOTESTSUM) ## Run the tests with other software: containers, other clients, PostgreSQL, other languages
-	@hack/packages redis-server:redis-server gcc:build-essential psql:postgresql \
+	@hack/packages $(REDIS) gcc:build-essential psql:postgresql \
 	  python3:python3 node:nodejs npm:npm java:default-jdk-headless
 	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test interop
 
 .PHONY: test-servers
-test-servers: ## Run the tests of the nodes on the newest Redis and Valkey of conda-forge (needs micromamba)
+test-servers: ## Run the tests that need Redis on the newest Redis and Valkey of conda-forge (needs micromamba)
+	@hack/packages python3:python3
 	hack/test-servers
+
+.PHONY: test-debian
+test-debian: linux ## Run `make demo` and `make test` in containers of a minimal Debian 13 (needs root)
+	hack/with-docker hack/test-debian
 
 .PHONY: test-arm64
 test-arm64: ## Run an election and a fail-over of the arm64 programs under qemu (needs micromamba)
@@ -141,7 +150,7 @@ test-arm64: ## Run an election and a fail-over of the arm64 programs under qemu 
 
 .PHONY: envtest
 envtest: linux $(GOTESTSUM) ## Run the tests on envtest and Redis containers (needs Docker or root)
-	@hack/packages redis-server:redis-server gcc:build-essential
+	@hack/packages $(REDIS) gcc:build-essential
 	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test envtest
 
 .PHONY: test-chart
@@ -180,7 +189,7 @@ sim-long: ## Simulate the lock and whole Pods from new seeds for SIMFOR (1h); a 
 
 .PHONY: test-repeat
 test-repeat: linux ## Repeat the packages of `make test` for REPEATMINUTES (60), and count the failures of each test
-	@hack/packages redis-server:redis-server python3:python3
+	@hack/packages $(TEST_PROGRAMS)
 	hack/test repeat $(REPEATMINUTES)
 
 .PHONY: fuzz
@@ -190,17 +199,17 @@ fuzz: ## Fuzz every fuzz test for FUZZFOR (1m); an input that fails stays in its
 
 .PHONY: faults
 faults: ## Test real Redis servers and sidecars under faults, one kind at a time and at random
-	@hack/packages redis-server:redis-server
+	@hack/packages $(REDIS)
 	$(FAULTS) ./test/redis/faults
 
 .PHONY: faults-catalogue
 faults-catalogue: ## The same without the random faults
-	@hack/packages redis-server:redis-server
+	@hack/packages $(REDIS)
 	$(FAULTS) --skip "Many kinds of faults at random" ./test/redis/faults
 
 .PHONY: faults-long
 faults-long: ## Test random faults from new seeds for FAULTSFOR (20m); writes build/faults.txt
-	@hack/packages redis-server:redis-server
+	@hack/packages $(REDIS)
 	@mkdir -p build
 	$(FAULTS) --focus "Many kinds of faults at random|frozen for two TTLs" ./test/redis/faults -- \
 	  -faults.for=$(FAULTSFOR) -faults.seed=$(FAULTSSEED) -faults.seeds=0 -faults.rounds=200 \
@@ -208,14 +217,14 @@ faults-long: ## Test random faults from new seeds for FAULTSFOR (20m); writes bu
 
 .PHONY: faults-broken
 faults-broken: ## Turn the quarantine off and test until two candidates are active at once (at most 10 minutes)
-	@hack/packages redis-server:redis-server
+	@hack/packages $(REDIS)
 	@mkdir -p build
 	$(FAULTS) --focus "with the quarantine off" ./test/redis/faults -- \
 	  -faults.broken=10m -faults.seed=$(FAULTSSEED) -faults.counted="$(CURDIR)/build/faults.txt"
 
 .PHONY: integration-long
 integration-long: ## Run a hundred rounds and check how fast hand-overs are (10 minutes on an idle machine)
-	@hack/packages redis-server:redis-server
+	@hack/packages $(REDIS)
 	PODLEASE_LONG=1 go test -count 1 -timeout 60m -v ./test/redis/sidecar \
 	  -ginkgo.focus "Three candidates|Exclusion|A lease" -ginkgo.no-color
 	PODLEASE_LONG=1 go test -count 1 -v ./test/redis/forward -ginkgo.focus "A client of a paused Pod" -ginkgo.no-color
@@ -337,7 +346,7 @@ fleet: ## Measure stalls and restarts of Redis under many sidecars with TLS, 20 
 
 .PHONY: flood
 flood: ## Measure what a tenant that floods its quorum costs others, 2 minutes
-	@hack/packages redis-server:redis-server
+	@hack/packages $(REDIS)
 	go test -count 1 -timeout 10m -v ./test/redis/tenants -ginkgo.focus "The cost of a flood" -ginkgo.no-color -flood 20s
 
 .PHONY: scale
