@@ -140,7 +140,9 @@ func TestURLForOtherContainers(t *testing.T) {
 }
 
 func TestReadiness(t *testing.T) {
-	for mode, path := range map[string]string{"participating": "/readyz", "active": "/leader", "gate": "", "none": ""} {
+	for mode, path := range map[string]string{
+		"participating": "/readyz", "active": "/leader", "gate": "/livez?gate=true", "none": "",
+	} {
 		r := inject(t, pod("readiness", mode))
 		c := sidecar(t, r.Pod)
 		got := ""

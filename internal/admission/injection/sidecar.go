@@ -180,6 +180,10 @@ func (i *injector) readinessProbe() *corev1.Probe {
 		return ownProbe("/readyz", 1, 3)
 	case annotations.ReadinessActive:
 		return ownProbe("/leader", 1, 1)
+	case annotations.ReadinessGate:
+		// Without a probe, a former holder that cannot close its gate would stay Ready. The sidecar of an
+		// older, pinned image ignores the query, but would never pass on a new path.
+		return ownProbe("/livez?gate=true", 1, 3)
 	}
 	return nil
 }

@@ -34,8 +34,9 @@ func Obstacle(pod *corev1.Pod) string {
 // Absence says why a Pod does not contend at all. It is empty if the Pod contends.
 func Absence(pod *corev1.Pod) string {
 	sidecar := SidecarStatus(pod)
-	// With readiness: active, the sidecar of a standby is never ready.
-	ready := sidecar.Ready || pod.Annotations[annotations.Readiness] == annotations.ReadinessActive
+	// With readiness: active, the sidecar of a standby is never ready. With gate, that of a former holder is
+	// unready while it cannot write. Both contend, and a failed revision must be able to hand back to them.
+	ready := sidecar.Ready || ReadyWhenActive(pod)
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return "the Pod is being deleted"

@@ -27,6 +27,8 @@ type ReadOnly struct {
 	ownWatchers, otherWatchers chan struct{}
 	// asked is nil without NoteQuestions.
 	asked *atomic.Bool
+	// Label is nil if the role is not published. Set it before the first request.
+	Label LabelStatus
 }
 
 // NewHandler returns the handler of a candidate's read-only endpoints. It has no GET /metrics if
@@ -194,11 +196,24 @@ func quorumSeen(h election.Health) bool {
 	return h.TTL > 0 && h.SinceQuorum >= 0 && h.SinceQuorum <= 2*h.TTL
 }
 
-func (h *ReadOnly) live(w http.ResponseWriter, _ *http.Request) {
+func (h *ReadOnly) live(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Get("gate") == "true" {
+		h.gate(w)
+		return
+	}
 	health := h.source.Health()
 	writeChecks(w, sidecarclient.Checks{}, check{
 		Name: "loop", OK: health.SinceLoop <= 2*health.TTL,
 		Detail: fmt.Sprintf("the election loop ran %s ago, at most %s are allowed", rounded(health.SinceLoop), 2*health.TTL),
+	})
+}
+
+// gate fails while the Pod's readiness gate may be open although the candidate is not active.
+func (h *ReadOnly) gate(w http.ResponseWriter) {
+	published := h.Label == nil || h.Label.InSync()
+	writeChecks(w, sidecarclient.Checks{}, check{
+		Name: "gate", OK: published || h.source.Leadership().Active(),
+		Detail: "a standby passes when the API server has confirmed its role",
 	})
 }
 

@@ -342,13 +342,18 @@ func (p *Publisher) countFailure(want state, err error) {
 	p.failures++
 	p.attempts++
 	p.lastErr = err
-	if statusCode(err) == http.StatusForbidden {
+	switch statusCode(err) {
+	case http.StatusUnauthorized:
+		log.Info("role not published: the API server refuses the Pod's token, usually because its ServiceAccount "+
+			"was replaced: run kubectl rollout restart for the workload",
+			"namespace", p.cfg.Pod.Namespace, "role", want.role, "reason", err.Error())
+	case http.StatusForbidden:
 		log.Info("role not published: the Pod's ServiceAccount may not patch pods/status: "+
 			"bind it to the ClusterRole podlease-sidecar",
 			"namespace", p.cfg.Pod.Namespace, "role", want.role, "reason", err.Error())
-		return
+	default:
+		log.Info("role not published: the sidecar tries again", "role", want.role, "reason", err.Error())
 	}
-	log.Info("role not published: the sidecar tries again", "role", want.role, "reason", err.Error())
 }
 
 // due returns how long to wait before the next patch, and whether the API server has confirmed want.

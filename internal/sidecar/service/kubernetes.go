@@ -91,7 +91,7 @@ func (k *kubernetes) electionPublisher() election.Publisher {
 	return k.publisher
 }
 
-// labelStatus returns the publisher for the metrics, or nil if the role is not published.
+// labelStatus returns the publisher for the HTTP endpoints, or nil if the role is not published.
 func (k *kubernetes) labelStatus() httpapi.LabelStatus {
 	if k == nil {
 		return nil

@@ -261,6 +261,7 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	readOnly := httpapi.NewHandler(s.candidate, s.metrics)
 	verbs := httpapi.NewControlHandler(s.candidate, s.candidate, s.command)
 	readOnly.ServeHistory(s.history.History)
+	readOnly.Label = s.kubernetes.labelStatus()
 	verbs.OnCommandEnd = s.commandEnded
 	pod := httpapi.Pod{
 		StopBudget: s.opt.Lease.StopBudget, Forwards: s.forwarder != nil,

@@ -32,6 +32,7 @@ type pod struct {
 
 	process      *child.Process // the sidecar
 	addr         string         // stands for the Pod's address and the sidecar's port
+	token        string         // of its ServiceAccount
 	fencingToken uint64         // the last one on the Pod
 }
 
@@ -84,6 +85,7 @@ func (p *pod) mount(ctx context.Context, v corev1.Volume, dir string) {
 	case v.Projected != nil:
 		token, err := kubetest.Token(ctx, admin, p.Namespace, p.Spec.ServiceAccountName, p.Pod)
 		Expect(errors.Join(err, write(dir, "token", []byte(token)), os.Symlink(server.CAFile(), dir+"/ca.crt"))).To(Succeed())
+		p.token = token
 	case v.DownwardAPI != nil:
 		Expect(p.writeMetadata(ctx, dir)).To(Succeed())
 		running, stop := context.WithCancel(context.Background())
@@ -124,6 +126,10 @@ func (p *pod) ready(ctx context.Context, stored *corev1.Pod) bool {
 			return false
 		}
 	}
+	return p.sidecarIsReady(ctx)
+}
+
+func (p *pod) sidecarIsReady(ctx context.Context) bool {
 	probe := p.sidecar().ReadinessProbe
 	return p.process.Ended() == nil && (probe == nil || p.passes(ctx, probe.HTTPGet.Path))
 }

@@ -90,3 +90,21 @@ var _ = DescribeTable("On a slow API server, the label and the readiness gate fo
 	Entry("if a write takes 5 s", 5*time.Second),
 	Entry("if a write takes 25 s", 25*time.Second),
 )
+
+var _ = It("Behind a readiness gate, a former holder that the API server refuses is not Ready", func(ctx SpecContext) {
+	hooked := deploy(ctx, "hooked", 2, map[string]string{
+		"podlease.io/inject":    "true",
+		"podlease.io/readiness": "gate",
+	})
+	former := hooked.awaitHolder(ctx)
+	for _, p := range hooked {
+		Eventually(ctx, p.sidecarIsReady).Should(BeTrue(), "only the gate keeps a healthy standby unready")
+	}
+
+	hooked.replaceAccount(ctx)
+	former.annotate(ctx, "podlease.io/step-down", "now")
+
+	Eventually(ctx, hooked.view).Should(And(HaveField("Leading", ConsistOf(Not(Equal(former.Name)))),
+		HaveField("Labelled", ConsistOf(former.Name)), HaveField("Ready", BeEmpty())))
+	Eventually(ctx, former.process.Output).Should(MatchRegexp("ServiceAccount was replaced.*kubectl rollout restart"))
+})

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -39,6 +40,19 @@ func deploy(ctx context.Context, name string, replicas int, annotations map[stri
 		w = append(w, run(ctx, object))
 	}
 	return w
+}
+
+// replaceAccount does what a Helm hook does, and waits until the API server refuses the Pods' tokens.
+func (w workload) replaceAccount(ctx context.Context) {
+	GinkgoHelper()
+	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: w[0].Namespace, Name: "default"}}
+	Expect(objects.Delete(ctx, account.DeepCopy())).To(Succeed())
+	Expect(objects.Create(ctx, account)).To(Succeed())
+	for _, p := range w {
+		review := &authenticationv1.TokenReview{Spec: authenticationv1.TokenReviewSpec{Token: p.token}}
+		Eventually(ctx, admin.AuthenticationV1().TokenReviews().Create).WithArguments(review, metav1.CreateOptions{}).
+			Should(HaveField("Status.Authenticated", false))
+	}
 }
 
 // view names the Pods that show themselves as active, in each of the three ways.
