@@ -63,6 +63,7 @@ type memory struct {
 	deliveries deliveries
 	// lastCleared has, for each election, the last term whose role label the controller has cleared.
 	lastCleared map[election]term
+	sightings   map[election]sightings
 }
 
 // SetupWithManager registers the controller and its metric.
@@ -114,7 +115,7 @@ func (c *Controller) reconcile(ctx context.Context, l lock) (ctrl.Result, error)
 		return ctrl.Result{}, err
 	}
 
-	stored, _ := c.memories.LoadOrStore(l, &memory{deliveries{}, map[election]term{}})
+	stored, _ := c.memories.LoadOrStore(l, &memory{deliveries{}, map[election]term{}, map[election]sightings{}})
 	m, _ := stored.(*memory)
 	var next plan
 	if len(rivals) > 0 {
@@ -173,7 +174,9 @@ func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod
 		f.machines[pod.UID] = c.Machines.Of(pod)
 	}
 
+	f.lastSightings = m.sightings[e]
 	s.plan = makePlan(f)
+	m.sightings[e] = s.plan.sightings
 	m.deliveries.holdBack(e, pods, &s.plan, s.now)
 	s.planned = true
 	return s, nil

@@ -27,7 +27,7 @@ type cluster struct {
 	podlease bool // false for the control
 
 	now     time.Time
-	newest  int // 1 before the update, and then 2
+	newest  int // 1 before the update, and then 2 or more
 	pods    []*modelPod
 	created int
 	// endedBesideOld means that the app of a new Pod has ended while an old Pod existed.
@@ -37,6 +37,7 @@ type cluster struct {
 	holder     *modelPod
 	busyUntil  time.Time // a former holder keeps the lease while its command finishes
 	deliveries deliveries
+	sightings  sightings
 	changed    bool // since the last plan
 	nextPlan   time.Time
 	plans      []plan
@@ -88,7 +89,7 @@ func (c *cluster) runWorkloadController() {
 	}
 }
 
-// runDeployment deletes unavailable old Pods first, and the active one last. Recreate is a rolling
+// runDeployment deletes unavailable old Pods first, and the labelled one last. Recreate is a rolling
 // update in which all Pods may be unavailable.
 func (c *cluster) runDeployment() {
 	for len(c.pods)-len(c.that(c.old)) < c.replicas && len(c.pods) < c.replicas+c.surge {
@@ -101,9 +102,9 @@ func (c *cluster) runDeployment() {
 			c.delete(p)
 		}
 	}
-	for _, holder := range []bool{false, true} {
+	for _, role := range []string{"", annotations.RoleStandby, annotations.RoleActive} {
 		for _, p := range c.that(c.old) {
-			if (p == c.holder) == holder && len(c.that(c.available)) > needed {
+			if p.Labels[annotations.Role] == role && len(c.that(c.available)) > needed {
 				c.delete(p)
 			}
 		}
@@ -205,7 +206,9 @@ func (c *cluster) runController() {
 	for _, p := range c.pods {
 		f.pods, f.machines[p.UID] = append(f.pods, cached(c.t, p.Pod)...), p.machine.Status
 	}
+	f.lastSightings = c.sightings
 	plan := makePlan(f)
+	c.sightings = plan.sightings
 	c.deliveries.holdBack(election{}, f.pods, &plan, c.now)
 	c.plans = append(c.plans, plan)
 	c.changed, c.nextPlan = false, time.Time{}

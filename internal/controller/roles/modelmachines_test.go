@@ -136,6 +136,7 @@ func (c *cluster) strikeTwice() (story []string) {
 //  4. A release that never becomes ready replaces no old Pod that Kubernetes alone would keep, unless
 //     one restarts: Kubernetes replaces an unready old Pod at once.
 func TestFailingMachinesDecideNoTrial(t *testing.T) {
+	t.Parallel()
 	repeats, kept := 0, 0
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -31,6 +31,9 @@ type modelPod struct {
 	failedStart     bool // its last command has failed early, so the sidecar contends last
 	restsUntil      time.Time
 	lostAt          time.Time // the start of the last fault that cost the Pod its lease
+	refused         bool      // the API server refuses the sidecar's writes
+	seenHolder      string
+	namesHolderAt   time.Time
 }
 
 type modelContainer struct {
@@ -192,6 +195,10 @@ func (c *cluster) runSidecars() {
 		}
 		c.endTerm(finish)
 	}
+	for _, p := range c.that(func(p *modelPod) bool { return p.reachable() && p != c.holder }) {
+		p.stepDown = p.Annotations[annotations.StepDown] // a standby ignores the request, also in its next term
+		c.publishHolder(p)
+	}
 	standbys := c.that(func(p *modelPod) bool {
 		return p.reachable() && p.containers[0].status.State.Running != nil && !c.now.Before(p.restsUntil)
 	})
@@ -199,7 +206,7 @@ func (c *cluster) runSidecars() {
 		c.random.Shuffle(len(standbys), func(i, j int) { standbys[i], standbys[j] = standbys[j], standbys[i] })
 		p := slices.MaxFunc(standbys, func(a, b *modelPod) int { return a.priority() - b.priority() })
 		c.holder, p.commandSince, p.pending, c.changed = p, c.now, slices.Clone(p.probes), true
-		p.Labels[annotations.Role], p.Annotations[annotations.ActiveSince] = "active", c.now.Format(time.RFC3339)
+		p.seenHolder = p.Name
 	}
 	if p := c.holder; p != nil && p.reachable() {
 		c.pass(p, func(e probe.PodProbe) bool { return e.URL != "" && c.answers(p) })
@@ -211,7 +218,7 @@ func (c *cluster) runSidecars() {
 		case len(p.pending) > 0:
 			reason = annotations.AppNotReady
 		}
-		c.setCondition(p, corev1.PodCondition{Type: annotations.ActiveCondition, Reason: reason})
+		c.publish(p, annotations.RoleActive, p.commandSince.Format(time.RFC3339), reason)
 	}
 }
 
@@ -232,7 +239,26 @@ func (c *cluster) endTerm(finish time.Duration) {
 	}
 }
 
-func (c *cluster) publishStandby(p *modelPod) {
-	p.Labels[annotations.Role], p.Annotations[annotations.ActiveSince] = annotations.RoleStandby, ""
-	c.setCondition(p, corev1.PodCondition{Type: annotations.ActiveCondition, Reason: "Standby"})
+func (c *cluster) publishStandby(p *modelPod) { c.publish(p, annotations.RoleStandby, "", "Standby") }
+
+func (c *cluster) publish(p *modelPod, role, since, reason string) {
+	if p.refused {
+		return
+	}
+	p.Labels[annotations.Role] = role
+	p.Annotations[annotations.ActiveSince] = since
+	c.setCondition(p, corev1.PodCondition{Type: annotations.ActiveCondition, Reason: reason})
+}
+
+// publishHolder names a new holder as late as a sidecar may. A former holder stays named until then.
+func (c *cluster) publishHolder(p *modelPod) {
+	if c.holder != nil && c.holder.Name != p.seenHolder {
+		p.seenHolder = c.holder.Name
+		p.namesHolderAt = c.now.Add(10 * time.Second)
+	}
+	outdated := p.seenHolder != p.Name && p.Annotations[annotations.WaitedFor] != p.seenHolder
+	if outdated && !p.refused && !c.now.Before(p.namesHolderAt) {
+		p.Annotations[annotations.WaitedFor] = p.seenHolder
+		c.changed = true
+	}
 }

@@ -50,7 +50,13 @@ func (m move) values() (values []string) {
 		suffix = "/" + strconv.Itoa(m.repeat)
 	}
 	for _, c := range m.to {
-		values = append(values, prefixes[m.cause]+string(c.UID)+suffix)
+		value := prefixes[m.cause] + string(c.UID) + suffix
+		// A Pod without the label may be a standby, which ignores the request. With the same value, it
+		// would not be asked again when it does become active.
+		if !m.from.active {
+			values = append(values, value+"/unlabelled")
+		}
+		values = append(values, value)
 	}
 	return append(values, prefixes[m.cause]+m.from.Annotations[annotations.ActiveSince])
 }

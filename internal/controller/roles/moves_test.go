@@ -23,6 +23,7 @@ func TestTheStrongestMoveOfAPodIsRequestedOnce(t *testing.T) {
 		"the successor of that request is gone":  {[]cause{cordon}, "cordon/uid-d", "cordon/uid-b"},
 	} {
 		holder := candidate{Pod: podNamed("a", activeFor(time.Hour), annotated(annotations.StepDown, test.asked))}
+		holder.active = true
 		var moves []move
 		for _, why := range test.causes {
 			moves = append(moves, move{cause: why, from: holder, to: []candidate{b, c}})

@@ -37,6 +37,8 @@ type facts struct {
 	machines  map[types.UID]machines.Status // by Pod
 	roleLabel string
 	now       time.Time
+
+	lastSightings sightings
 }
 
 // plan has the changes that the Pods of one lock need.
@@ -53,6 +55,7 @@ type plan struct {
 	floor int
 	// uncordoned are the Pods whose request to leave a cordoned node no longer applies.
 	uncordoned []types.UID
+	sightings  sightings
 	// requeueAfter is the time until the plan can change without an event. Zero means never.
 	requeueAfter time.Duration
 }
@@ -74,6 +77,7 @@ func makePlan(f facts) plan {
 	p.interrupted = map[types.UID]string{}
 	p.trials = map[types.UID]trialRecord{}
 	p.relieve = map[types.UID]string{}
+	p.sightings = sightings{}
 	for workload, newest := range f.newest {
 		p.planUpdate(p.updateOf(workload, newest))
 	}

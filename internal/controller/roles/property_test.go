@@ -107,6 +107,7 @@ func (s scenario) outlastsTrial() bool {
 
 // The rule of docs/lifecycle.md#rollouts.
 func TestRolloutsEndAsInKubernetesAlone(t *testing.T) {
+	t.Parallel()
 	var kept, completed, tooLate int
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -24,6 +26,8 @@ type update struct {
 	interruptions int
 	// secondTrials is 1 if the revision's second trial has begun, and else 0.
 	secondTrials int
+	// unlabelled has, by current Pod, the old holder that only this Pod's annotation shows.
+	unlabelled map[types.UID]types.UID
 }
 
 func (p *planner) updateOf(workload string, newest revision) update {
@@ -60,6 +64,7 @@ func (p *planner) updateOf(workload string, newest revision) update {
 // planUpdate moves the role to the new revision if the rollout waits for it. That is so if only the
 // active Pod is Ready, or if the new revision has not had its trial yet.
 func (p *planner) planUpdate(u update) {
+	u.unlabelled = p.recordSightings(u)
 	state := p.revisionState(u)
 	p.recordTrial(u, state)
 
@@ -137,8 +142,10 @@ func (p *planner) handOver(u update, target candidate) {
 		return
 	}
 	for _, c := range u.old {
+		// The label counts too, because the target's annotation may be the one that is out of date.
+		mayHold := c.active || u.waitsFor(target, c)
 		// A term that has just begun may follow a failure that the kubelet has not reported yet.
-		if c.active && p.lastedElseRequeue(c.activeSince(), timing.StatusDelay) {
+		if mayHold && p.lastedElseRequeue(c.activeSince(), timing.StatusDelay) {
 			m.from = c
 			p.propose(m)
 		}
@@ -165,10 +172,9 @@ func (p *planner) handBack(u update) {
 // over. It prefers a Pod whose node is not cordoned, and among those the Pod of the second trial.
 func (p *planner) target(u update, state string) (first *candidate) {
 	able := filter(u.current, candidate.canTakeOver)
-	// A Pod with a failing container contends after each standby that can take over.
-	oldStandbyWins := slices.ContainsFunc(u.old, func(c candidate) bool { return !c.active && c.canTakeOver() })
-	if len(able) == 0 && state == commandNotTried && !oldStandbyWins {
-		able = filter(u.current, candidate.mayNeedApp)
+	if len(able) == 0 && state == commandNotTried {
+		// A Pod with a failing container contends after each standby that can take over.
+		able = filter(u.current, func(c candidate) bool { return c.mayNeedApp() && !u.hasOldRival(c) })
 	}
 	for _, c := range u.current {
 		if c.active && c.alive && !c.app.running.IsZero() { // it may be unready while its command starts
@@ -185,4 +191,9 @@ func (p *planner) target(u update, state string) (first *candidate) {
 		}
 	}
 	return first
+}
+
+// hasOldRival reports whether an old standby can take over in place of a new Pod.
+func (u update) hasOldRival(c candidate) bool {
+	return slices.ContainsFunc(u.old, func(old candidate) bool { return !u.waitsFor(c, old) && old.canTakeOver() })
 }

@@ -29,12 +29,16 @@ func (u update) mayRepeat() bool { return len(u.old) > 0 && u.secondTrials == 0 
 // then counts as not tried.
 func (p *planner) planSecondTrial(u update) {
 	n := slices.IndexFunc(u.current, candidate.chosenToRepeat)
-	_, oldWorks := u.oldHolder()
-	if n < 0 || !oldWorks || !u.mayRepeat() {
+	if n < 0 || !u.mayRepeat() {
 		return
 	}
 
 	chosen := u.current[n]
+	_, labelled := u.oldHolder()
+	if oldWorks := labelled || u.unlabelled[chosen.UID] != ""; !oldWorks {
+		return
+	}
+
 	due := p.lastedElseRequeue(chosen.trial.RepeatAt, 0)
 	readyAgain := chosen.app.ended != nil && chosen.app.ready
 	if !due || !readyAgain {

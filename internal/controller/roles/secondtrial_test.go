@@ -10,6 +10,7 @@ import (
 )
 
 func TestALateDatabaseStopsNoRollout(t *testing.T) {
+	t.Parallel()
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s := newScenario(seed)

@@ -68,7 +68,8 @@ func (s situation) writes() []write {
 			s.clearRole(&w)
 		}
 
-		if pod.Labels[s.roleLabel] == annotations.RoleActive {
+		handsOver := s.plan.move != nil && s.plan.move.from.UID == pod.UID
+		if handsOver || pod.Labels[s.roleLabel] == annotations.RoleActive {
 			active = append(active, w)
 			continue
 		}
