@@ -1,5 +1,5 @@
 # Values for production. Copy this file, and choose its size and zones as docs/install.md describes.
-# Give each later helm upgrade --reuse-values.
+# Give each later helm upgrade --reset-then-reuse-values.
 #
 # - It needs three machines, each with room for the requests below. With fewer, Redis Pods stay Pending.
 # - Do not add it to an installation without TLS: it would cut off the running sidecars, and their
@@ -13,3 +13,6 @@ quorumDefaults:
     resources:
       requests: {cpu: "1", memory: 512Mi}
       limits: {memory: 1536Mi}
+# The controller. If the API server does not stream lists, it reads all Pods with a sidecar at once when it starts.
+resources:
+  limits: {memory: 512Mi}

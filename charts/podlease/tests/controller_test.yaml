@@ -93,6 +93,12 @@ tests:
   - contains: {path: "spec.template.spec.containers[0].args", content: "--metrics-listen=:9444"}
   - contains: {path: "spec.template.spec.containers[0].ports", content: {name: health, containerPort: 9445, protocol: TCP}}
 
+- it: has memory for a list of 2500 sidecars with the values for production
+  documentSelector: {path: kind, value: Deployment}
+  values: [../values-production.yaml]
+  asserts:
+  - equal: {path: "spec.template.spec.containers[0].resources.limits.memory", value: 512Mi}
+
 - it: gives Go at least 50 MiB
   documentSelector: {path: kind, value: Deployment}
   set: {resources.limits.memory: 80M}
