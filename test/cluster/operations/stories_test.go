@@ -38,6 +38,10 @@ func TestStories(t *testing.T) {
 			s.tell(r, s.workload)
 		})
 	}
+	t.Run("a rollout repairs the labels after a replaced ServiceAccount", c.replacedAccount)
+	t.Run("a StatefulSet and a role selector run without Redis", func(t *testing.T) {
+		c.start(t, indexer, worker, control).runWithoutRedis(indexer, worker)
+	})
 	t.Run("everyday incidents are no worse than with one replica", func(t *testing.T) { c.compare(t, everydayIncidents) })
 }
 

@@ -10,6 +10,8 @@ type workload struct {
 	Name, Command string
 	// Recipe is a heading of docs/recipes.md. If it is set, the manifest comes from there instead.
 	Recipe string
+	// StatefulSet says that the recipe has one in place of a Deployment.
+	StatefulSet bool
 	// Annotations is empty for the control, which runs without podlease.
 	Annotations string
 	// Selector is that of its Service. It is empty for a workload without one.

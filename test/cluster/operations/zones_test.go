@@ -35,7 +35,7 @@ func TestZones(t *testing.T) {
 	r.scale(control, 1)
 	r.expectCleanRedisProbes()
 	r.loseZoneOfHolders()
-	r.runWithoutRedis()
+	r.runWithoutRedis(recipes...)
 }
 
 func openProductionCluster(t *testing.T) *cluster {
@@ -134,42 +134,6 @@ func (r *run) powerOffZone(zone string) (end func()) {
 			boot()
 		}
 	}
-}
-
-func (r *run) runWithoutRedis() {
-	began := boottime.Now()
-	r.scalePodlease(0, 0)
-	r.Eventually(func() []corev1.Pod { return r.view.Load().named(system, "") }).
-		WithTimeout(patience).WithPolling(time.Second).Should(BeEmpty())
-	for _, w := range recipes {
-		r.Eventually(func() time.Duration { return boottime.Now() - slices.Max(r.seen.work(w)) }).
-			WithTimeout(time.Minute).WithPolling(time.Second).Should(BeNumerically(">", steady), "%s still works", w.Name)
-	}
-
-	for _, w := range recipes {
-		r.followRunbook("Take podlease out", w)
-		r.Eventually(r.disturbed).WithArguments(w).WithTimeout(2 * time.Minute).WithPolling(time.Second).Should(BeEmpty())
-		r.Expect(r.view.Load().named(r.namespace, w.Name)).To(HaveLen(1))
-	}
-
-	repaired := boottime.Now()
-	r.scalePodlease(2, 3) // the runbook must wait for these Pods
-	for _, w := range recipes {
-		r.followRunbook("Bring podlease back", w)
-	}
-	r.recover()
-	withSidecar := HaveField("Spec.InitContainers", ContainElement(HaveField("Name", "podlease")))
-	for _, w := range recipes {
-		r.Expect(r.view.Load().named(r.namespace, w.Name)).To(ConsistOf(withSidecar, withSidecar))
-		r.expectGap(r.seen.work, w, span{repaired, boottime.Now()}, workResumes)
-	}
-	r.expectGap(r.seen.work, control, span{began, boottime.Now()}, steady)
-}
-
-func (r *run) scalePodlease(controllers, redisPods int) {
-	r.log(fmt.Sprintf("scaling to %d controllers and %d Redis Pods", controllers, redisPods))
-	r.must("", "kubectl", "scale", "-n", system, "deployment/podlease-controller", fmt.Sprint("--replicas=", controllers))
-	r.must("", "kubectl", "scale", "-n", system, "sts/podlease-redis-default", fmt.Sprint("--replicas=", redisPods))
 }
 
 // terms counts how often an app of the workload has begun to work.

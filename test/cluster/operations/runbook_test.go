@@ -1,0 +1,112 @@
+package operations_test
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/testkit/markdown"
+	"github.com/podlease/podlease/internal/testkit/testcluster"
+
+	. "github.com/onsi/gomega"
+)
+
+var indexer = workload{
+	Name: "indexer", Recipe: "A StatefulSet", StatefulSet: true, Command: "work", traits: traits{StopSeconds: 15},
+}
+
+// runWithoutRedis takes the runbook's way out and back.
+func (r *run) runWithoutRedis(workloads ...workload) {
+	began := boottime.Now()
+	r.scalePodlease(0, 0)
+	r.Eventually(func() []corev1.Pod { return r.view.Load().named(system, "") }).
+		WithTimeout(patience).WithPolling(time.Second).Should(BeEmpty())
+	for _, w := range workloads {
+		r.Eventually(func() time.Duration { return boottime.Now() - slices.Max(r.seen.work(w)) }).
+			WithTimeout(time.Minute).WithPolling(time.Second).Should(BeNumerically(">", steady), "%s still works", w.Name)
+		// Users come this late, and a StatefulSet then no longer deletes its Pods.
+		r.must("", r.kubectl("wait", "pods", "--selector=app="+w.Name, "--for=condition=Ready=false")...)
+	}
+
+	for _, w := range workloads {
+		r.takePodleaseOut(w)
+		r.Eventually(r.disturbed).WithArguments(w).WithTimeout(2 * time.Minute).WithPolling(time.Second).Should(BeEmpty())
+		r.Expect(r.view.Load().named(r.namespace, w.Name)).To(HaveLen(1))
+	}
+
+	repaired := boottime.Now()
+	r.scalePodlease(2, 3) // the runbook must wait for these Pods
+	for _, w := range workloads {
+		r.bringPodleaseBack(w)
+	}
+	r.recover()
+	asBefore := And(HaveField("Spec.InitContainers", ContainElement(HaveField("Name", "podlease"))),
+		HaveField("Annotations", Not(HaveKey("podlease.io/inject"))))
+	for _, w := range workloads {
+		r.Eventually(func() []corev1.Pod { return r.view.Load().named(r.namespace, w.Name) }).
+			WithTimeout(patience).WithPolling(time.Second).Should(ConsistOf(asBefore, asBefore))
+		r.expectGap(r.seen.work, w, span{repaired, boottime.Now()}, workResumes)
+	}
+	r.expectGap(r.seen.work, control, span{began, boottime.Now()}, steady)
+}
+
+func (r *run) scalePodlease(controllers, redisPods int) {
+	r.log(fmt.Sprintf("scaling to %d controllers and %d Redis Pods", controllers, redisPods))
+	r.must("", "kubectl", "scale", "-n", system, "deployment/podlease-controller", fmt.Sprint("--replicas=", controllers))
+	r.must("", "kubectl", "scale", "-n", system, "sts/podlease-redis-default", fmt.Sprint("--replicas=", redisPods))
+}
+
+func (w workload) selectsRole() bool { return strings.Contains(w.Selector, "podlease.io/role") }
+
+func (r *run) takePodleaseOut(w workload) {
+	blocks := r.runbook("Take podlease out", 3)
+	ofService, ofDeployment, ofStatefulSet := blocks[0], blocks[1], blocks[2]
+	if w.selectsRole() {
+		r.follow(ofService, w)
+	}
+	if w.StatefulSet {
+		r.follow(ofStatefulSet, w)
+		return
+	}
+	r.follow(ofDeployment, w)
+}
+
+func (r *run) bringPodleaseBack(w workload) {
+	blocks := r.runbook("Bring podlease back", 3)
+	if !w.selectsRole() {
+		blocks = slices.Delete(blocks, 1, 2)
+	}
+	for _, commands := range blocks {
+		if w.StatefulSet { // the edits that the page asks for
+			commands = strings.ReplaceAll(commands, "deployment/orders", "statefulset/orders")
+			commands = regexp.MustCompile(`.*strategy.*\n`).ReplaceAllString(commands, "")
+		}
+		r.follow(commands, w)
+	}
+}
+
+// runbook returns the blocks of commands under a heading.
+func (r *run) runbook(heading string, count int) []string {
+	blocks, err := markdown.ReadCode(repository+"docs/runbook.md", heading, "sh")
+	r.Expect(blocks, err).To(HaveLen(count))
+	return blocks
+}
+
+// follow runs commands of the runbook for a workload, only once.
+func (r *run) follow(commands string, w workload) {
+	// A later -n of the runbook overrides this flag.
+	inNamespace := fmt.Sprintf("kubectl() { command kubectl --namespace=%s \"$@\"; }\n", r.namespace)
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	defer cancel()
+
+	r.log("commands of the runbook for", w.Name)
+	output, err := testcluster.Run(ctx, "", "sh", "-c", inNamespace+strings.ReplaceAll(commands, "orders", w.Name))
+	r.Expect(err).NotTo(HaveOccurred())
+	r.t.Log(output)
+}
