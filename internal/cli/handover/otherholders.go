@@ -27,12 +27,7 @@ func (r Request) WatchOthers(ctx context.Context, paused []cluster.Candidate) (w
 	shared := slices.ContainsFunc(paused, cluster.Candidate.MayShareLock)
 	timeout := takeOverTime + max(nodelist.TTL(paused[0].Pod)-timing.DefaultTTL, 0)
 
-	present, err := r.Find(ctx)
-	if err != nil {
-		return false, fmt.Errorf(unknown, paused[0].Lock, err)
-	}
-
-	all, err := r.poll(ctx, r.ask(ctx, present), wait{timeout: timeout, done: func(all pods) bool {
+	all, err := r.poll(ctx, nil, wait{timeout: timeout, done: func(all pods) bool {
 		holder := all.otherHolder()
 		if holder == "" {
 			return !shared || len(all.filter(pod.answered)) == 0

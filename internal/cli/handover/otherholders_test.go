@@ -44,6 +44,9 @@ func TestAPauseNamesAHolderThatItDoesNotReach(t *testing.T) {
 			func(w *world) { w.b.answer.Holder = "shop/deleted"; w.holderAfter(5*time.Second, "") },
 			5500 * time.Millisecond, "true <nil>",
 		},
+		"the first list fails": {
+			func(w *world) { w.failLists(pollInterval); w.b.answer.Holder = "host-7" }, pollInterval, "host-7 holds lock",
+		},
 		"no sidecar answers": {func(w *world) { share(w); w.withoutAnswers() }, 0, "false <nil>"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -37,12 +37,8 @@ func (r Request) ConfirmPause(ctx context.Context, paused []cluster.Candidate) (
 	if err := sleep(ctx, podview.DeliveryTime); err != nil {
 		return nil, fmt.Errorf(unconfirmed, err)
 	}
-	present, err := r.Find(ctx)
-	if err != nil {
-		return nil, fmt.Errorf(unconfirmed, err)
-	}
 
-	all, err := r.poll(ctx, r.ask(ctx, present), wait{
+	all, err := r.poll(ctx, nil, wait{
 		timeout: r.Timeout, mayFinish: w.mayFinish,
 		done: func(all pods) bool {
 			w.anyAnswered = w.anyAnswered || slices.ContainsFunc(all, pod.answered)

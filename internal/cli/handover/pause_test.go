@@ -39,6 +39,17 @@ func (w *world) after(d time.Duration, change func()) {
 	}
 }
 
+// failLists lets each list fail for some time.
+func (w *world) failLists(d time.Duration) {
+	find, until := w.Find, time.Now().Add(d)
+	w.Find = func(ctx context.Context) ([]cluster.Candidate, error) {
+		if time.Now().Before(until) {
+			return nil, errors.New("refused")
+		}
+		return find(ctx)
+	}
+}
+
 func TestAPauseWaitsForEachPod(t *testing.T) {
 	const atOnce, timeout, grace = 2 * time.Second, 62 * time.Second, 302 * time.Second
 	const confirmed, assumed = "[] <nil>", "[shop/a] <nil>"
@@ -101,6 +112,9 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 				return w.candidates(), nil
 			}
 		}, timeout, "may still work: refused"},
+		"the first list fails": {func(w *world) { w.failLists(atOnce + pollInterval) }, atOnce + pollInterval, confirmed},
+		"all lists fail":       {func(w *world) { w.failLists(time.Hour) }, timeout, "may still work: refused"},
+
 		"an old sidecar gets the grace period": {func(w *world) { w.a.answer.Pause = "" }, grace, assumed},
 		"without pods/proxy, the grace period begins with the label": {func(w *world) {
 			w.a.answer = forbidden

@@ -29,8 +29,13 @@ type wait struct {
 }
 
 // poll reads the Pods again until the wait is done or its timeout has passed, and returns the last ones.
+// If all is nil, it makes the first read too. It repeats each read that fails.
 func (r Request) poll(ctx context.Context, all pods, w wait) (pods, error) {
 	var failure error // the error of the latest call of Find
+	if all == nil {
+		all, failure = r.read(ctx)
+	}
+
 	announced := false
 	nudged := time.Now()
 	for end := time.Now().Add(w.timeout); (failure != nil || !w.done(all)) && time.Now().Before(end); {
@@ -51,11 +56,11 @@ func (r Request) poll(ctx context.Context, all pods, w wait) (pods, error) {
 			return nil, errors.Join(err, failure)
 		}
 
-		var candidates []cluster.Candidate
-		if candidates, failure = r.Find(ctx); failure != nil {
+		var present pods
+		if present, failure = r.read(ctx); failure != nil {
 			continue // the old answers must not extend the timeout forever
 		}
-		all = r.ask(ctx, candidates)
+		all = present
 		if busy {
 			end = time.Now().Add(w.timeout)
 		}
@@ -68,6 +73,15 @@ func (r Request) nudge(ctx context.Context, late pods) {
 	for _, p := range late {
 		_ = r.Cluster.Annotate(ctx, p.Candidate, annotations.Nudge, newValue())
 	}
+}
+
+// read finds the present Pods, and asks their sidecars.
+func (r Request) read(ctx context.Context) (pods, error) {
+	candidates, err := r.Find(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.ask(ctx, candidates), nil
 }
 
 func (r Request) ask(ctx context.Context, candidates []cluster.Candidate) pods {
