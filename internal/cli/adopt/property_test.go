@@ -172,7 +172,9 @@ func (all objects) state(t *testing.T) state {
 
 // settings has all that the way back must restore.
 func (s state) settings() string {
-	text := fmt.Sprint(s.replicas, s.recreate, s.Template.Annotations, s.Template.Spec.Affinity,
+	a := cmp.Or(s.Template.Spec.Affinity, &corev1.Affinity{}) // an empty rule means the same as none
+	text := fmt.Sprint(s.replicas, s.recreate, s.Template.Annotations, a.NodeAffinity,
+		cmp.Or(a.PodAffinity, &corev1.PodAffinity{}), cmp.Or(a.PodAntiAffinity, &corev1.PodAntiAffinity{}),
 		s.Template.Spec.TopologySpreadConstraints)
 	for _, service := range s.services {
 		text += fmt.Sprint(service.Spec.Selector)

@@ -2,9 +2,11 @@ package adopt
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -57,12 +59,7 @@ func (p *planner) planWayBack() {
 // undo returns the commands that restore the workload and the selectors of its Services. The names
 // of ports stay, because they also work without podlease.
 func (p *planner) undo() []string {
-	after := p.future[p.workload()]
-	var patch map[string]any
-	difference, err := jsonpatch.CreateMergePatch([]byte(compactJSON(after)), []byte(compactJSON(p.Workload)))
-	if err == nil {
-		err = json.Unmarshal(difference, &patch)
-	}
+	patch, err := reversePatch(p.Workload, p.future[p.workload()])
 	if err != nil {
 		p.block("adopt cannot undo its patches of %s: %v", p.workload(), err)
 		return nil
@@ -71,15 +68,6 @@ func (p *planner) undo() []string {
 	unstructured.RemoveNestedField(patch, "spec", "template", "spec", "containers")
 	unstructured.RemoveNestedField(patch, "spec", "template", "spec", "initContainers")
 	unstructured.RemoveNestedField(patch, "spec", "replicas")
-
-	exact := Tree{} // null for all annotations would also remove later ones of the user
-	for key := range p.Annotations {
-		exact[key] = nil
-		if p.today.Template.Annotations[key] != "" {
-			exact[key] = p.today.Template.Annotations[key]
-		}
-	}
-	overlay(patch, nest(p.today.Path.Child("metadata", "annotations").String(), exact))
 
 	if p.today.Deployment != nil { // also if the steps keep it, because a later standby changes it
 		unstructured.RemoveNestedField(patch, "spec", "strategy")
@@ -91,6 +79,43 @@ func (p *planner) undo() []string {
 		commands = append(commands, p.patch(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))
 	}
 	return commands
+}
+
+// reversePatch returns a merge patch that restores each value and each list that has changed.
+func reversePatch(before, after metav1.Object) (map[string]any, error) {
+	changed := []byte(compactJSON(after))
+	difference, err := jsonpatch.CreateMergePatch(changed, []byte(compactJSON(before)))
+	if err != nil {
+		return nil, err
+	}
+	var patch, object map[string]any
+	if err := errors.Join(json.Unmarshal(difference, &patch), json.Unmarshal(changed, &object)); err != nil {
+		return nil, err
+	}
+	narrowRemovals(patch, object)
+	return patch, nil
+}
+
+// narrowRemovals replaces each null for a branch of the object by nulls for its leaves. Otherwise, the
+// patch would also remove what the user adds there later, such as an annotation or a node affinity.
+func narrowRemovals(patch, object map[string]any) {
+	for key := range patch {
+		branch, isBranch := object[key].(map[string]any)
+		if isBranch && patch[key] == nil {
+			patch[key] = nullsFor(branch)
+		}
+		if below, ok := patch[key].(map[string]any); ok {
+			narrowRemovals(below, branch)
+		}
+	}
+}
+
+func nullsFor(branch map[string]any) map[string]any {
+	nulls := map[string]any{}
+	for key := range branch {
+		nulls[key] = nil
+	}
+	return nulls
 }
 
 // overlay writes the leaves of a tree into a patch.

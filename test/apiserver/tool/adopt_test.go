@@ -86,6 +86,27 @@ var _ = Describe("podlease adopt", func() {
 		Expect(again.Warnings).To(BeEmpty())
 	}, SpecTimeout(timeout))
 
+	It("has a way back that keeps the affinities and annotations that were added later", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "adopt-back")
+		createDeployment(ctx, ns, "orders", withCommand)
+		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/orders", "-o=json"))
+		plan.Steps.apply(ctx)
+		const later = `{"spec": {"template": {"metadata": {"annotations": {"team": "shop"}}, "spec": {"affinity": {
+			"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]},
+			"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}}}}}}`
+		d, err := admin.AppsV1().Deployments(ns).
+			Patch(ctx, "orders", types.MergePatchType, []byte(later), metav1.PatchOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		want := d.Spec.Template.Spec.Affinity
+		Expect(want.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution).To(HaveLen(1))
+		want.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution = nil
+
+		plan.WayBack.apply(ctx)
+		template := get(ctx, ns, "orders").Spec.Template
+		Expect(template.Spec.Affinity).To(Equal(want))
+		Expect(template.Annotations).To(Equal(map[string]string{"team": "shop"}))
+	}, SpecTimeout(timeout))
+
 	It("names a LimitRange that would refuse the forwarder", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "adopt-limits")
 		createDeployment(ctx, ns, "orders", withCommand)
