@@ -43,8 +43,9 @@ type reader struct {
 	copied  int
 }
 
-// Read returns the workloads, Services, claims, autoscalers, NetworkPolicies, LimitRanges, quotas and
-// monitors of all documents. A workload of another kind is a [Foreign]. Read skips all other objects.
+// Read returns the workloads, Services, claims, autoscalers, NetworkPolicies, LimitRanges, quotas,
+// ServiceAccounts and monitors of all documents. A workload of another kind is a [Foreign]. Read
+// skips all other objects.
 func Read(from io.Reader) ([]metav1.Object, error) {
 	text, err := io.ReadAll(io.LimitReader(from, maxSize+1))
 	if err != nil {
@@ -112,6 +113,11 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 			if json.Unmarshal(value, monitor) == nil { // a wrong monitor scrapes nothing, and stops no plan
 				r.objects = append(r.objects, monitor)
 			}
+		}
+		if kind.APIVersion == "v1" && kind.Kind == "ServiceAccount" {
+			account := &corev1.ServiceAccount{}
+			_ = json.Unmarshal(value, account) // it can only cause a warning, so a wrong field stops no plan
+			r.objects = append(r.objects, account)
 		}
 		return checkKind(kind)
 	}
