@@ -97,7 +97,8 @@ func (i *injector) run() Result {
 	i.addURL()
 	i.addGates()
 	i.addMetadata()
-	i.addRedisLabels() // reads --redis from the sidecar that was just added
+	i.addRedisLabels()   // reads --redis from the sidecar that was just added
+	i.unmergeLabelKeys() // reads the final labels, as the API server will
 	return Result{Pod: i.Pod, Lock: i.Lock, Reasons: i.Reasons, Warnings: i.Warnings}
 }
 
