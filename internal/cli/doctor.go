@@ -26,7 +26,7 @@ checks their round trip, eligibility, uptime, permissions and clock. For a momen
 lock with a random name on each Redis node.
 
 Exit codes:
-  0  no problem
+  0  no problem, or only notes
   1  warnings, or another error
   2  wrong settings
   3  new Pods do not start, too few Redis nodes answer, or two Pods could be active at once;
@@ -142,6 +142,15 @@ func word(v redischeck.Verdict) string {
 	}
 }
 
+// checkWord calls advice that keeps the verdict a note, because people skip a line that begins with "ok".
+func checkWord(c redischeck.Check) string {
+	advises := c.Advice != "" || c.Docs != ""
+	if c.Verdict == redischeck.Fit && advises {
+		return "note"
+	}
+	return word(c.Verdict)
+}
+
 func nodeWord(node redischeck.Health) string {
 	if !node.Reachable() {
 		return "not reachable"
@@ -159,11 +168,11 @@ func title(c redischeck.Check) string {
 func writeChecks(w io.Writer, checks []redischeck.Check) {
 	verdictWidth, nameWidth := 0, 0
 	for _, c := range checks {
-		verdictWidth = max(verdictWidth, len(word(c.Verdict)))
+		verdictWidth = max(verdictWidth, len(checkWord(c)))
 		nameWidth = max(nameWidth, len(title(c)))
 	}
 	for _, c := range checks {
-		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, word(c.Verdict), nameWidth, title(c),
+		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, checkWord(c), nameWidth, title(c),
 			plaintext.Escape(c.Found))
 		for _, more := range []string{c.Advice, c.Docs} {
 			if more != "" {
