@@ -67,6 +67,7 @@ var catalogue = []row{
 	{"pods-not-created", Rating{Mistake, Doctor, "webhook-refuses-a-pod"}, injected, Workload.podsNotCreated},
 	{"long-ttl", Rating{Suspicion, Adopt | Doctor, "webhook-refuses-a-pod"}, injected, Workload.longTTL},
 	{"podlease-removed", Rating{Mistake, Apply, "two-active-pods"}, exists, Workload.removed},
+	{"podlease-declined", Rating{Note, Apply | Doctor, "bring-podlease-back"}, exists, Workload.declined},
 	{"misplaced-setting", Rating{Mistake, all, general}, exists, Workload.misplaced},
 	{"selector-has-role", Rating{Mistake, all, general}, asks, Workload.selectorHasRole},
 	{podplan.GuessedApp, Rating{Mistake, all, general}, asks, Workload.guessedApp},

@@ -44,7 +44,7 @@ func TestAKindWithoutARowGetsTheRatingOfItsCheck(t *testing.T) {
 }
 
 func TestEachRowHasItsSectionInTheRunbook(t *testing.T) {
-	headings := submatches(t, "../../../docs/runbook.md", `(?m)^## (.*)`)
+	headings := submatches(t, "../../../docs/runbook.md", `(?m)^##+ (.*)`)
 	for _, r := range catalogue {
 		isSection := func(h string) bool { return strings.ReplaceAll(strings.ToLower(h), " ", "-") == r.Section }
 		if !slices.ContainsFunc(headings, isSection) {

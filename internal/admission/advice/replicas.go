@@ -159,3 +159,16 @@ func (w Workload) removed(c Cluster) []podplan.Finding {
 	}
 	return nil
 }
+
+// declined finds several Pods whose mode has no effect. The runbook's way out patches the template, and
+// the next deployment restores the replicas, but keeps that patch.
+func (w Workload) declined(c Cluster) []podplan.Finding {
+	wantsOneApp := w.Mode == annotations.ModeWorker || w.Mode == annotations.ModeServer
+	allWork := w.Several() && !w.WantsSidecar()
+	alreadyWarned := len(w.removed(c)) > 0
+	if !wantsOneApp || !allWork || alreadyWarned {
+		return nil
+	}
+	return found(`if only one may work, run one replica, or follow "Bring podlease back" in podlease's runbook`,
+		"%s: %q overrides the mode %s, so all Pods work at once", annotations.Inject, annotations.False, w.Mode)
+}

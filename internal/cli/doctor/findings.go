@@ -22,7 +22,9 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 
 	reported := map[string][]advice.Finding{} // by namespace
 	for _, w := range e.workloads {
-		if wantsSidecar(w.Object) && !w.WantsSidecar() {
+		// A template with a mode has declined the sidecar, so moving the annotation would not help.
+		onlyOutsideTemplate := wantsSidecar(w.Object) && !w.WantsSidecar() && w.Mode == ""
+		if onlyOutsideTemplate {
 			e.report(sidecarMissing, redischeck.Warning, fmt.Sprintf("move the annotation to %s.metadata.annotations", w.Path),
 				"%s has podlease.io/mode or podlease.io/inject itself, and no Pod with the sidecar", w.ID())
 			continue

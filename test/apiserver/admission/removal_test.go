@@ -35,6 +35,16 @@ var _ = Describe("An update that removes podlease", func() {
 		Expect(s.replicas()).To(BeEquivalentTo(1))
 	}, SpecTimeout(timeout))
 
+	It(`warns once in each apply that leaves inject: "false" with several replicas`, func(ctx SpecContext) {
+		s := newSingleton(ctx, "Deployment")
+		Expect(s.write(2, withMode)).To(BeEquivalentTo(2))
+		for _, replicas := range []int{2, 1, 2, 2} {
+			s.warnings.Reset()
+			Expect(s.write(replicas, withMode+" inject false")).To(BeEquivalentTo(replicas))
+			Expect(strings.Count(s.warnings.String(), "Pods work at once")).To(Equal(replicas-1), s.warnings.String())
+		}
+	}, SpecTimeout(timeout))
+
 	const recreate, parallel = "strategy.type=Recreate", "podManagementPolicy=Parallel"
 	DescribeTable("is accepted, and warns only if two apps could run",
 		func(ctx SpecContext, kind, setting string, replicas int, before, after, command string) {

@@ -9,6 +9,7 @@ import (
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
@@ -179,5 +180,17 @@ var _ = Describe("The findings of podlease doctor", func() {
 		Expect(d.of("canary-takes-all")).To(says("fit", "partition: 1", "a lock of its own", "workload-warning"))
 		Expect(d.of("run-never-ends")).To(says("fit", "container proxy", "native sidecar", "run-never-ends"))
 		Expect(d.of("run-lost")).To(says("fit", "podReplacementPolicy", "remove", "workload-warning"))
+	}, SpecTimeout(timeout))
+
+	It(`note several replicas with inject: "false", also if the workload itself has the mode`, func(ctx SpecContext) {
+		ns := newNamespace(ctx, "declined")
+		createObject(ctx, ns, apps, "deployments", workload(server+`, podlease.io/inject: "false"`, "replicas: 2,"))
+		isNote := says("fit", "all Pods work at once", "run one replica", "bring-podlease-back")
+		Expect(examine(ctx, ns).of("podlease-declined")).To(isNote)
+
+		patch := []byte(`{"metadata": {"annotations": {"podlease.io/mode": "server"}}}`)
+		Expect(admin.AppsV1().Deployments(ns).Patch(ctx, "web", types.MergePatchType, patch, metav1.PatchOptions{})).
+			Error().NotTo(HaveOccurred())
+		Expect(examine(ctx, ns).of("podlease-declined")).To(isNote)
 	}, SpecTimeout(timeout))
 })
