@@ -68,6 +68,7 @@ var catalogue = []row{
 	{"long-ttl", Rating{Suspicion, Adopt | Doctor, "webhook-refuses-a-pod"}, injected, Workload.longTTL},
 	{"podlease-removed", Rating{Mistake, Apply, "two-active-pods"}, exists, Workload.removed},
 	{"podlease-declined", Rating{Note, Apply | Doctor, "bring-podlease-back"}, exists, Workload.declined},
+	{"redis-not-resolved", Rating{Mistake, Apply, general}, injected, Workload.unresolvedRedis},
 	{"misplaced-setting", Rating{Mistake, all, general}, exists, Workload.misplaced},
 	{"selector-has-role", Rating{Mistake, all, general}, asks, Workload.selectorHasRole},
 	{podplan.GuessedApp, Rating{Mistake, all, general}, asks, Workload.guessedApp},
