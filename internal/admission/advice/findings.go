@@ -108,9 +108,11 @@ func (w Workload) selectedBy(s *corev1.Service, c Cluster) bool { return c.selec
 
 // selects reports whether the Service selects the Pod while it is active.
 func (c Cluster) selects(s *corev1.Service, pod *corev1.Pod) bool {
+	if s.Namespace != pod.Namespace || len(s.Spec.Selector) == 0 {
+		return false // before the copy of the labels, because doctor asks for each Service of the cluster
+	}
 	active := labels.Merge(pod.Labels, labels.Set{c.roleLabel(): annotations.RoleActive})
-	return s.Namespace == pod.Namespace && len(s.Spec.Selector) > 0 &&
-		labels.SelectorFromSet(s.Spec.Selector).Matches(active)
+	return labels.SelectorFromSet(s.Spec.Selector).Matches(active)
 }
 
 // mayReachApp reports false for a port of the sidecar or of another container, such as for metrics.

@@ -19,9 +19,12 @@ import (
 
 // endpoints names the cause for each Service of an injected workload that has no ready endpoint.
 func (e *examination) endpoints(ctx context.Context) (success string, err error) {
+	// Filter once. Otherwise, doctor would compare each Service of the cluster with each workload.
+	injected := slices.DeleteFunc(slices.Clone(e.workloads), func(w advice.Workload) bool { return !w.WantsSidecar() })
+
 	found := 0
 	for _, s := range e.services {
-		b, ours := e.backendsOf(s)
+		b, ours := e.backendsOf(s, injected)
 		if !ours {
 			continue
 		}
@@ -59,7 +62,7 @@ type backends struct {
 
 // backendsOf returns the backends of a Service. ours reports whether the Service belongs to
 // podlease: it selects a role, or it has the labels or the name of an injected workload.
-func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
+func (e *examination) backendsOf(s *corev1.Service, injected []advice.Workload) (b backends, ours bool) {
 	if len(s.Spec.Selector) == 0 || s.Spec.Type == corev1.ServiceTypeExternalName {
 		return b, false
 	}
@@ -79,8 +82,8 @@ func (e *examination) backendsOf(s *corev1.Service) (b backends, ours bool) {
 		}
 	}
 
-	for _, w := range e.workloads {
-		if w.Namespace != s.Namespace || !w.WantsSidecar() {
+	for _, w := range injected {
+		if w.Namespace != s.Namespace {
 			continue
 		}
 		ours = ours || w.Name == s.Name

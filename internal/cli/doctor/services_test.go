@@ -124,7 +124,7 @@ func TestAServiceWithoutAnEndpointHasACause(t *testing.T) {
 		s := newShop()
 		provoke(s)
 		s.findRoleLabels()
-		b, ours := s.backendsOf(s.service)
+		b, ours := s.backendsOf(s.service, s.workloads)
 		c := b.cause()
 		got := joined(string(c.verdict), c.text, c.advice)
 		if !ours || !strings.Contains(got, want) || strings.HasPrefix(got, "fit") != strings.HasPrefix(want, "fit") {
@@ -142,7 +142,7 @@ func TestServicesOfOtherWorkloadsAreIgnored(t *testing.T) {
 		s := newShop()
 		s.selectAll()
 		change(s.service)
-		if _, ours := s.backendsOf(s.service); ours {
+		if _, ours := s.backendsOf(s.service, s.workloads); ours {
 			t.Errorf("doctor examines a Service with %s", name)
 		}
 	}
