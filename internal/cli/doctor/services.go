@@ -133,7 +133,7 @@ func (b backends) cause() cause {
 	case len(selected) == 0:
 		return cause{
 			text:   filter(b.pods, backend.active)[0].ID() + " is active, but its sidecar has not set the role label",
-			advice: "check the rights of the Pod's ServiceAccount and the sidecar's log",
+			advice: wrongLabelAdvice,
 		}
 	}
 

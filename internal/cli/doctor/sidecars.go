@@ -21,7 +21,7 @@ import (
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// startTime is how long a new Pod may need until its sidecar runs.
+// startTime is how long a new Pod may need until its sidecar or its Redis server runs.
 const startTime = time.Minute
 
 func (e *examination) sidecars(context.Context) (success string, err error) {
@@ -176,13 +176,16 @@ func (p *redisPod) siblings(nodes []cluster.NodeView) (n int) {
 	return n
 }
 
+const wrongLabelAdvice = "read the sidecar's log: 401 usually means that the Pod's ServiceAccount was replaced, " +
+	"so run kubectl rollout restart; otherwise, check the rights of that account"
+
 // roles compares the role labels with the sidecars, and looks for locks without an active Pod.
 func (e *examination) roles(context.Context) (success string, err error) {
 	for i, c := range e.candidates {
 		a := e.answers[i]
 		if a.Err == nil && (c.Label() == annotations.RoleActive) != a.Active {
 			e.report(wrongRoleLabel, redischeck.Warning, "run doctor again, because a hand-over takes a moment; "+
-				"if the label stays wrong, check the rights of the Pod's ServiceAccount and the sidecar's log",
+				"if the label stays wrong, "+wrongLabelAdvice,
 				"%s has the role label %q, but its sidecar says %q", c.ID(), c.Label(), a.Role)
 		}
 	}

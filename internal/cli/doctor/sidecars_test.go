@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 func TestASilentMachineIsNotBlamedOnNetworkPolicies(t *testing.T) {
@@ -36,6 +37,18 @@ func TestASilentMachineIsNotBlamedOnNetworkPolicies(t *testing.T) {
 		}
 		if asked := len(e.controllers()) == 1; asked != alive {
 			t.Errorf("Ready is %s: doctor asks a controller there = %v, want %v", ready, asked, alive)
+		}
+	}
+}
+
+func TestTheAdviceForAWrongLabelNamesAReplacedServiceAccount(t *testing.T) {
+	s := newShop()
+	s.a.Labels[annotations.Role] = annotations.RoleStandby
+	s.findRoleLabels()
+	b, _ := s.backendsOf(s.service, s.workloads)
+	for _, got := range []string{linesOf(&s.examination, s.roles), b.cause().advice} {
+		if !strings.Contains(got, "ServiceAccount was replaced") || !strings.Contains(got, "kubectl rollout restart") {
+			t.Errorf("doctor says %q, want the replaced ServiceAccount and a restart", got)
 		}
 	}
 }
