@@ -48,16 +48,16 @@ func (p backend) heldElsewhere(pods []backend) bool {
 }
 
 func (p backend) notActive() string {
-	return cmp.Or(p.notStarted(), p.answer.Reason, p.Annotations[annotations.Reason], p.NotRunning(),
+	return cmp.Or(notStarted(p.Pod), p.answer.Reason, p.Annotations[annotations.Reason], p.NotRunning(),
 		"its sidecar does not answer")
 }
 
 // notStarted says why not all containers run, or returns an empty string.
-func (p backend) notStarted() string {
+func notStarted(p *corev1.Pod) string {
 	if p.DeletionTimestamp != nil {
 		return "it is being deleted"
 	}
-	if c := podview.Condition(p.Pod, corev1.PodScheduled); c.Status == corev1.ConditionFalse {
+	if c := podview.Condition(p, corev1.PodScheduled); c.Status == corev1.ConditionFalse {
 		return joined("it is not scheduled", c.Message)
 	}
 	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
@@ -77,7 +77,7 @@ func (p backend) notReady() string {
 	if ready.Status == corev1.ConditionTrue && p.DeletionTimestamp == nil {
 		return ""
 	}
-	return cmp.Or(p.notStarted(), p.unreadyContainer(), p.closedGate(),
+	return cmp.Or(notStarted(p.Pod), p.unreadyContainer(), p.closedGate(),
 		joined("its machine does not report it as Ready", ready.Reason, ready.Message))
 }
 

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 	"github.com/podlease/podlease/internal/pod/placement"
@@ -23,7 +25,7 @@ const (
 	nearlyFullPercent = 80
 )
 
-// placement checks that each Redis Pod of the chart has a machine of its own.
+// placement checks that each Redis Pod of the chart runs, on a machine of its own.
 func (e *examination) placement(context.Context) (success string, err error) {
 	var placed []placement.Pod
 	for _, p := range e.components {
@@ -39,6 +41,7 @@ func (e *examination) placement(context.Context) (success string, err error) {
 				"%s", joined("Redis Pod "+p.Name+" is not scheduled", podview.Condition(p, corev1.PodScheduled).Message))
 		default:
 			placed = append(placed, r)
+			e.reportIfStopped(p)
 		}
 	}
 
@@ -50,6 +53,16 @@ func (e *examination) placement(context.Context) (success string, err error) {
 		return "", nil
 	}
 	return fmt.Sprintf("%d Redis Pods, each on a Kubernetes node of its own", len(placed)), nil
+}
+
+// reportIfStopped reports a Redis Pod that has had time to start, and does not run. It ignores the
+// condition Ready, which is false in each quarantine.
+func (e *examination) reportIfStopped(p *corev1.Pod) {
+	if why := notStarted(p); why != "" && time.Since(p.CreationTimestamp.Time) > startTime {
+		e.report(redisNodeDown, redischeck.Warning,
+			fmt.Sprintf("read its log and its events: kubectl describe pod --namespace %s %s", p.Namespace, p.Name),
+			"Redis Pod %s does not run: %s", p.Name, why)
+	}
 }
 
 // zones notes each zone that a quorum cannot lose. That is no warning, because a cluster with two
@@ -115,10 +128,10 @@ func maxClientsOf(redis *corev1.Pod) int {
 
 // sidecarsOf returns the unfinished Pods whose sidecars use a Redis Pod's address, given as host or
 // as host:port.
-func (e *examination) sidecarsOf(address string) (pods []string) {
+func (e *examination) sidecarsOf(address string) (pods []cluster.Candidate) {
 	for _, c := range e.candidates {
 		if strings.Contains(nodelist.Of(c.Pod).Nodes, address) && !podview.Finished(c.Pod) {
-			pods = append(pods, c.ID())
+			pods = append(pods, c)
 		}
 	}
 	return pods

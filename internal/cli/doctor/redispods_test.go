@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/redischeck"
 )
 
 // deployedPod returns a Pod of the quorum "default" with the chart's default size.
@@ -44,6 +46,33 @@ func TestARedisPodWithoutAMachineIsAProblem(t *testing.T) {
 		"make room on a machine that accepts the Pod: it preempts no other Pod"
 	if got := linesOf(e, e.placement); got != want {
 		t.Errorf("doctor says %q, want %q", got, want)
+	}
+}
+
+func TestARedisPodThatCannotStartIsAProblem(t *testing.T) {
+	const placed, down = "check: 1 Redis Pods", "redis-node-down: Redis Pod redis-0 does not run: container redis "
+	waits := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
+	exited := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}}
+	runs := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
+	for name, tc := range map[string]struct {
+		age   time.Duration
+		state corev1.ContainerState
+		want  string
+	}{
+		"its image is missing":            {time.Hour, waits, down + "waits: ImagePullBackOff"},
+		"it has just crashed again":       {time.Hour, exited, down + "has exited with code 1"},
+		"it is new":                       {0, waits, placed},
+		"it is unready in its quarantine": {time.Hour, runs, placed},
+	} {
+		pod := deployedPod("redis-0", "a")
+		pod.CreationTimestamp = metav1.NewTime(time.Now().Add(-tc.age))
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "redis", State: tc.state}}
+		e := &examination{components: []*corev1.Pod{pod}}
+		got := linesOf(e, e.placement)
+		warns := e.diagnosis.Verdict == redischeck.Warning
+		if !strings.HasPrefix(got, tc.want) || warns != (tc.want != placed) {
+			t.Errorf("%s: doctor says %q with the verdict %q, want %q", name, got, e.diagnosis.Verdict, tc.want)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,13 +20,7 @@ const plainPort, tlsPort int32 = 6379, 6380
 // reportClosedPorts reports the sidecars that use a port which their Redis Pods lack, and returns
 // these addresses. The chart refuses such values, but it cannot check a rollback or a sync of Argo CD.
 func (e *examination) reportClosedPorts() (addresses sets.Set[string]) {
-	byQuorum := map[string][]*corev1.Pod{}
-	for _, p := range e.components {
-		if quorum, isRedis := placement.QuorumOf(p.Labels); isRedis {
-			byQuorum[quorum] = append(byQuorum[quorum], p)
-		}
-	}
-
+	byQuorum := e.redisPodsByQuorum()
 	addresses = sets.New[string]()
 	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
 		addresses.Insert(e.reportClosedPort(quorum, byQuorum[quorum], plainPort, "without TLS")...)
@@ -42,11 +37,14 @@ func (e *examination) reportClosedPort(quorum string, pods []*corev1.Pod, port i
 		if declaresPort(p, port) {
 			continue
 		}
-		address := fmt.Sprintf("%s:%d", hostOf(p), port)
-		if users := e.sidecarsOf(address); len(users) > 0 {
+		address := addressOf(p, port)
+		users := e.sidecarsOf(address)
+		if len(users) > 0 {
 			addresses = append(addresses, address)
 			lacking = append(lacking, p.Name)
-			cutOff.Insert(users...)
+		}
+		for _, c := range users {
+			cutOff.Insert(c.ID())
 		}
 	}
 
@@ -58,6 +56,51 @@ func (e *examination) reportClosedPort(quorum string, pods []*corev1.Pod, port i
 			some(sets.List(cutOff)), port, how, strings.Join(lacking, ", "))
 	}
 	return addresses
+}
+
+// plainPorts notes the workloads that would stop if a quorum with both ports closed the plain one. It
+// names them all, because the user must restart each.
+func (e *examination) plainPorts(context.Context) (success string, err error) {
+	byQuorum := e.redisPodsByQuorum()
+	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
+		if workloads := e.workloadsWithoutTLS(byQuorum[quorum]); len(workloads) > 0 {
+			e.diagnosis.Add(redischeck.Check{
+				Name: "redis-plain-port", Verdict: redischeck.Fit, Docs: redisPortClosed.docs(),
+				Found: fmt.Sprintf("these workloads still use port %d (without TLS) of quorum %s: %s",
+					plainPort, quorum, strings.Join(workloads, ", ")),
+				Advice: "before you set tls.only, restart them with kubectl rollout restart, and let Jobs end",
+			})
+		}
+	}
+	return "", nil
+}
+
+// workloadsWithoutTLS returns the workloads that use the plain port of a Redis Pod with both ports.
+func (e *examination) workloadsWithoutTLS(redis []*corev1.Pod) []string {
+	workloads := sets.New[string]()
+	for _, p := range redis {
+		if !declaresPort(p, plainPort) || !declaresPort(p, tlsPort) {
+			continue
+		}
+		for _, c := range e.sidecarsOf(addressOf(p, plainPort)) {
+			workloads.Insert(c.Workload)
+		}
+	}
+	return sets.List(workloads)
+}
+
+func (e *examination) redisPodsByQuorum() map[string][]*corev1.Pod {
+	byQuorum := map[string][]*corev1.Pod{}
+	for _, p := range e.components {
+		if quorum, isRedis := placement.QuorumOf(p.Labels); isRedis {
+			byQuorum[quorum] = append(byQuorum[quorum], p)
+		}
+	}
+	return byQuorum
+}
+
+func addressOf(redis *corev1.Pod, port int32) string {
+	return fmt.Sprintf("%s:%d", hostOf(redis), port)
 }
 
 func declaresPort(pod *corev1.Pod, port int32) bool {

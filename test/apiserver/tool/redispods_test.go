@@ -58,6 +58,23 @@ var _ = Describe("podlease doctor, with the chart's Redis Pods,", func() {
 		Entry("if both ports are open", "", "6379", []int32{6379, 6380}, `^start that Redis.*says$`, SpecTimeout(timeout)),
 	)
 
+	DescribeTable("lists all workloads that still use the plain port", func(ctx SpecContext, open []int32, want string) {
+		ns := newNamespace(ctx, fmt.Sprint("plain-", len(open)))
+		createRedisPods(ctx, ns, open...)
+		for name, port := range map[string]int{"a-1": 6379, "a-2": 6379, "b-1": 6379, "c-1": 6380, "d-1": 6379, "e-1": 6379} {
+			pod{ns, name[:1], name, "standby", answersAs("standby", "paused"), func(p *corev1.Pod) {
+				p.Spec.InitContainers[0].Args[1] = fmt.Sprintf("--redis=redis-0.redis.%s.svc:%d", ns, port)
+			}}.create(ctx)
+		}
+
+		note := diagnose(podlease(ctx, "doctor", "-o=json")).of("redis-plain-port")
+		Expect(note.Verdict + note.Found).To(MatchRegexp(want))
+	},
+		Entry("while both ports are open", []int32{6379, 6380},
+			`^fit.*: plain-2/a, plain-2/b, plain-2/d, plain-2/e$`, SpecTimeout(timeout)),
+		Entry("unless TLS is off", []int32{6379}, `^$`, SpecTimeout(timeout)),
+	)
+
 	It("notes a zone with the majority, and keeps its exit code", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "zones")
 		createRedisPods(ctx, ns, 6379)
