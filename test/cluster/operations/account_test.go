@@ -32,7 +32,8 @@ func (c *cluster) replacedAccount(t *testing.T) {
 	r.must("", r.kubectl("delete", "serviceaccount", "default")...) // Kubernetes creates the next one
 	sleep(t.Context(), 15*time.Second)                              // the API server remembers a token for 10 s
 
-	r.must("", r.kubectl("set", "env", "deployment/"+broken.Name, "START=never")...)
+	r.must("", r.kubectl("patch", "deployment/"+broken.Name, "--patch",
+		"spec: {template: {spec: {containers: [{name: app, command: [/app, crash]}]}}}")...)
 	r.must("", r.kubectl("delete", "pod", former[deleted.Name], "--wait=false")...)
 	r.must("", r.kubectl("annotate", "pod", former[moved.Name], former[gate.Name], "podlease.io/step-down=now")...)
 	for _, w := range []workload{gate, moved, deleted} {

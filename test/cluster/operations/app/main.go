@@ -4,6 +4,7 @@
 //	app work    works until SIGTERM
 //	app ask     works while its sidecar says that the Pod is active
 //	app job     works for 15 s, and also exits with code 0 if SIGTERM interrupts that
+//	app crash   never listens, and fails after 5 s, when its Pod has had the label
 //
 // It listens $START seconds after its start. At SIGTERM, it closes the listener, and works for $STOP
 // seconds more. The commands of shop.go have faults instead.
@@ -48,6 +49,9 @@ func run(kind string) error {
 		return runShop(ctx)
 	case "exporter":
 		return runExporter(ctx)
+	case "crash":
+		time.Sleep(5 * time.Second)
+		return errors.New("this release is broken")
 	case "check":
 		if !answers(ctx, "http://127.0.0.1:8080/ready", time.Minute) {
 			return errors.New("the shop is not ready")
