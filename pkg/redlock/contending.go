@@ -133,6 +133,12 @@ func (m *lockStateMachine) expectHolder(now time.Duration, first *nodeView) {
 		if node == first || node.err != nil || node.quarantined(now) {
 			continue
 		}
+		// Keep a key that the node has confirmed. Otherwise it would look like a new rival at the next probe,
+		// and two abandoned keys could take turns in ending each attempt.
+		hasOtherKey := node.owner != "" && node.owner != first.owner && now < node.expires
+		if hasOtherKey && !m.doubtsKey(node) {
+			continue
+		}
 		if node.owner != first.owner {
 			node.owner = first.owner
 			node.ownerSince = now
@@ -351,11 +357,6 @@ func (m *lockStateMachine) withdraw(now time.Duration, why string) bool {
 	m.standby.sawSplit = m.standby.sawSplit || result == ResultSplit
 	if result == ResultHeld {
 		m.standby.failures = 0
-		for i := range m.nodes {
-			if node := &m.nodes[i]; node.owner != "" && node.owner == m.attempt.releasedBy {
-				node.ownerSince = now // probe this node again soon, because its release notice may be lost
-			}
-		}
 	} else {
 		m.backOff(now)
 	}

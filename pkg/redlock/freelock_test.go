@@ -9,34 +9,100 @@ import (
 	"time"
 )
 
-// freeLock is a world that judges rule 15. Candidates that are gone have left keys with different
-// expiries, so no notice comes. All nodes answer within the node timeout, at varying speeds.
+// freeLock is a world that judges rule 15. Either its holder releases the lock, or candidates that are gone
+// have left keys that expire. One node may be down. The others answer within the node timeout, at varying speeds.
 type freeLock struct {
 	*world
-	rng    *rand.Rand
-	freeAt time.Duration // from then on, a quorum of the nodes has no abandoned key
-	held   bool
+	rng     *rand.Rand
+	up      []int          // the nodes that never fail, in a random order
+	former  *testCandidate // the holder that releases the lock; nil if the keys expire
+	freeAt  time.Duration  // from then on, a quorum of the nodes has no old key, and a standby can know that
+	slowest time.Duration  // of the standbys' round trips
+	held    bool           // by a standby
 }
 
 func newFreeLock(seed uint64) *freeLock {
 	rng := rand.New(rand.NewPCG(seed, 15))
 	opt := Options{TTL: 10 * time.Second, StopBudget: 2500 * time.Millisecond, Quarantine: 31 * time.Second}
 	f := &freeLock{rng: rng, world: newWorld(3+2*rng.IntN(2), opt, byte(seed))}
-	f.changed = func(_ *testCandidate, change transition) { f.held = f.held || change.to == stateHolding }
-
-	f.abandonKeys()
+	f.changed = func(c *testCandidate, change transition) {
+		f.held = f.held || change.to == stateHolding && c != f.former
+	}
 	timeout := f.opt.NodeTimeout
-	slowest := f.oneOf(timeout/200, timeout/20, timeout/4, timeout*9/10)
-	apart := f.oneOf(time.Millisecond, timeout, f.opt.TTL/2)
-	f.addStandby("a", 0, slowest)
-	for _, name := range []string{"b", "c", "d"}[:rng.IntN(4)] {
-		begins := f.within(apart)
-		c := f.addStandby(name, begins, slowest)
-		if rng.IntN(3) == 0 { // its withdrawal sends no notice, and it makes no next attempt
-			f.in(begins+f.within(4*slowest), func() { c.step(event{kind: eventLeave}) })
-		}
+	f.slowest = f.oneOf(timeout/200, timeout/20, timeout/4, timeout*9/10)
+
+	order := rng.Perm(len(f.nodes))
+	down := order[:rng.IntN(2)]
+	f.up = order[len(down):]
+	if rng.IntN(2) == 0 {
+		f.abandonKeys()
+		f.addStandbys(0)
+	} else {
+		f.handOver()
+	}
+	for _, i := range down {
+		f.stopNode(i, f.oneOf(0, f.within(f.freeAt-f.now+1)))
 	}
 	return f
+}
+
+// addStandbys adds up to four candidates, which begin after the given time. The first one never leaves.
+func (f *freeLock) addStandbys(after time.Duration) {
+	apart := f.oneOf(time.Millisecond, f.opt.NodeTimeout, f.opt.TTL/2)
+	f.addStandby("a", after)
+	for _, name := range []string{"b", "c", "d"}[:f.rng.IntN(4)] {
+		begins := after + f.within(apart)
+		c := f.addStandby(name, begins)
+		if f.rng.IntN(3) == 0 { // its withdrawal sends no notice, and it makes no next attempt
+			f.in(begins+f.within(4*f.slowest), func() { c.step(event{kind: eventLeave}) })
+		}
+	}
+}
+
+// handOver adds a holder and its standbys. The release reaches a quorum within a node timeout, and the first
+// standby gets the notice of one of these nodes. All other releases and notices may be lost.
+func (f *freeLock) handOver() {
+	timeout := f.opt.NodeTimeout
+	acquired := (attemptTimeouts + 1) * timeout
+	f.addStandbys(acquired)
+	for _, c := range f.candidates {
+		for _, l := range c.links {
+			l.noNotices = f.rng.IntN(2) == 0
+			l.noticeDelay = f.oneOf(0, 0, f.within(timeout), f.within(f.opt.TTL/10))
+		}
+	}
+	reliable := f.candidates[0].links[f.up[0]]
+	reliable.noNotices = false
+
+	f.former = f.candidate("former")
+	f.in(1, func() { f.former.step(event{kind: eventContend}) }) // after a node that is down from the start
+	f.in(acquired, func() { f.former.step(event{kind: eventKeep}) })
+
+	subscribed := 2*acquired + timeout
+	duringAttempt := f.opt.TTL - timeout + f.within(acquired+timeout) // a standby makes one per TTL
+	term := f.oneOf(subscribed+f.within(f.opt.TTL/10), subscribed+f.within(f.opt.TTL), duringAttempt)
+	f.in(term, f.release)
+	f.freeAt = f.now + term + timeout + reliable.noticeDelay
+}
+
+func (f *freeLock) release() {
+	for rank, i := range f.up {
+		l := f.former.links[i]
+		l.oneWay = f.oneOf(l.oneWay, f.within(f.opt.NodeTimeout))
+		l.cut = rank >= Quorum(len(f.nodes)) && f.rng.IntN(4) == 0
+	}
+	f.former.step(event{kind: eventRelease, lease: f.former.stateMachine.token})
+}
+
+// stopNode makes node i silent after some time, or lets it refuse connections.
+func (f *freeLock) stopNode(i int, after time.Duration) {
+	refuses := f.rng.IntN(2) == 0
+	f.in(after, func() {
+		for _, c := range f.candidates {
+			c.links[i].cut = true
+			c.links[i].refused = refuses
+		}
+	})
 }
 
 func (f *freeLock) within(d time.Duration) time.Duration {
@@ -49,8 +115,9 @@ func (f *freeLock) oneOf(times ...time.Duration) time.Duration { return times[f.
 // renewals reached only some nodes.
 func (f *freeLock) abandonKeys() {
 	owners := 1 + f.rng.IntN(3)
-	expiries := make([]time.Duration, len(f.nodes))
-	for i, n := range f.nodes {
+	expiries := make([]time.Duration, len(f.up))
+	for i, index := range f.up {
+		n := f.nodes[index]
 		if f.rng.IntN(4) == 0 {
 			continue
 		}
@@ -63,13 +130,13 @@ func (f *freeLock) abandonKeys() {
 }
 
 // addStandby adds a candidate that begins to contend after some time. After each of its steps, one link
-// in four gets a round trip of up to slowest.
-func (f *freeLock) addStandby(name string, begins, slowest time.Duration) *testCandidate {
+// in four gets a round trip of up to f.slowest.
+func (f *freeLock) addStandby(name string, begins time.Duration) *testCandidate {
 	c := f.candidate(name)
 	c.afterStep = func() {
 		for _, l := range c.links {
 			l.oneWay = 50 * time.Microsecond
-			l.jitter = f.oneOf(l.oneWay, l.oneWay, l.oneWay, slowest/2)
+			l.jitter = f.oneOf(l.oneWay, l.oneWay, l.oneWay, f.slowest/2)
 		}
 	}
 	c.afterStep()
@@ -90,7 +157,7 @@ func (f *freeLock) longestWait() time.Duration {
 func (f *freeLock) check() error {
 	for due := f.freeAt + f.longestWait(); !f.held; {
 		if f.now == due {
-			return fmt.Errorf("no lease %v after the keys of a quorum have expired, at %v",
+			return fmt.Errorf("no lease %v after the keys of a quorum are gone, at %v",
 				f.longestWait(), f.freeAt-worldStart)
 		}
 		if err := f.run(min(f.opt.NodeTimeout, due-f.now)); err != nil {
@@ -146,5 +213,33 @@ func TestAStandbyWaitsForTheExpiryOfKeysThatOutlastAnAttempt(t *testing.T) {
 		if c.holder == nil {
 			t.Errorf("%s has no key: no lease five round trips after the others have expired", c.nodes[free].name)
 		}
+	}
+}
+
+// An attempt that begins at one node chooses a quick one. Here two nodes with abandoned keys take turns in being
+// slow. The search finds that only once in 25 000 seeds.
+func TestTwoAbandonedKeysDoNotTakeTurnsAsRivals(t *testing.T) {
+	c := newCrowd(t, 5, 0, 0, 0, 1)
+	a := c.candidate("a")
+	order := a.servers.order("orders")
+	for rank, lasts := range []time.Duration{c.opt.TTL, c.opt.TTL, c.opt.NodeTimeout} {
+		n := c.nodes[order[rank]]
+		n.owner = "gone-" + strconv.Itoa(rank)
+		n.expires = n.clock.read(c.now) + lasts
+	}
+	a.afterStep = func() {
+		lastAsked := a.stateMachine.attempt.first
+		for _, i := range order[:2] {
+			a.links[i].oneWay = time.Millisecond
+			if i == lastAsked {
+				a.links[i].oneWay = c.opt.NodeTimeout / 10
+			}
+		}
+	}
+
+	a.step(event{kind: eventContend})
+	c.run(3 * time.Second) // one check for each key, and an attempt
+	if c.holder == nil {
+		t.Error("no lease after 3 s, although three of five nodes have no key")
 	}
 }

@@ -215,7 +215,13 @@ var mutants = []mutant{
 		name: "a standby believes the key of an attempt that withdraws", harm: "no lease .* after the keys",
 		test: "TestAFreeLockGetsAHolder",
 		edits: []edit{{file: "watching.go",
-			old: `node.askedAt >= ended:`, new: `node.askedAt > 0:`}},
+			old: `node.askedAt >= ended {`, new: `node.askedAt > 0 {`}},
+	},
+	{ // rule 15
+		name: "a standby believes the old holder's key after a notice", harm: "no lease .* after the keys",
+		test: "TestAFreeLockGetsAHolder",
+		edits: []edit{{file: "watching.go",
+			old: `m.standby.lastNoticeAt = now`, new: ``}},
 	},
 	// These break an assumption instead of a rule, so they change no source: see TestOtherWorlds.
 	{name: "Go's clock over a suspend", harm: notExclusive, world: "go-clock"},

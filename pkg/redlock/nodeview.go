@@ -11,7 +11,7 @@ import (
 type nodeView struct {
 	seen             bool          // the node has replied at least once
 	owner            string        // the token in the node's last reply; empty if there was no key
-	ownerSince       time.Duration // when the node first had this token; later if it still has it after a release
+	ownerSince       time.Duration // when the node first had this token
 	settingsConflict string        // why the owner's settings are unsafe beside this candidate's, or empty
 	expires          time.Duration // when the key of the owner expires
 	freeAt           time.Duration // when the node may grant the lock to this candidate

@@ -16,6 +16,7 @@ type standby struct {
 	releasedAt   time.Duration // when this candidate may react to it
 	notifiedLate bool          // other standbys received the notice before
 	releasedBy   string        // the token of the holder that released
+	lastNoticeAt time.Duration // when the last release notice came, also during an attempt; see checkKeyAt
 
 	vacancy     vacancy
 	lastFailure failure
@@ -185,20 +186,19 @@ func (m *lockStateMachine) probeNodeAt(node *nodeView) time.Duration {
 // doubtsKey reports whether the node may be free, although this candidate believes that it has a key.
 func (m *lockStateMachine) doubtsKey(node *nodeView) bool { return m.checkKeyAt(node) != timing.Never }
 
-// checkKeyAt returns when the node must confirm its key, or never if it has done so. The key may be only
-// assumed (see expectHolder), or belong to an attempt that withdraws without a notice. Most attempts have
-// ended after one node timeout. The last check comes when each has ended, and its release has arrived.
+// checkKeyAt returns when the node must confirm its key, or never if it has done so. A new key may be only
+// assumed (see expectHolder), or belong to an attempt that withdraws without a notice. After a notice from any
+// node, an old key is in doubt too: its release may be late, and its own notice lost.
+//
+// The check comes when each attempt has ended, and its release has arrived. With an earlier one, standbys
+// would poll a busy lock: each check finds a new token there, which needs the next check.
 func (m *lockStateMachine) checkKeyAt(node *nodeView) time.Duration {
-	timeout := m.servers.opt.NodeTimeout
-	soon := node.ownerSince + timeout
-	ended := soon + attemptTimeouts*timeout
-	switch {
-	case node.owner == "", node.askedAt >= ended:
+	doubtedSince := max(node.ownerSince, m.standby.lastNoticeAt)
+	ended := doubtedSince + (attemptTimeouts+1)*m.servers.opt.NodeTimeout
+	if node.owner == "" || node.askedAt >= ended {
 		return timing.Never
-	case node.askedAt >= soon:
-		return ended
 	}
-	return soon
+	return ended
 }
 
 // retryInterval returns the time between probes of a node that failed or shows a conflict. Without
@@ -242,6 +242,9 @@ func (m *lockStateMachine) channel() string {
 func (m *lockStateMachine) onNotice(now time.Duration, i int, n Notice) {
 	if !m.listening {
 		return
+	}
+	if n.Message == noticeReleased {
+		m.standby.lastNoticeAt = now
 	}
 	switch {
 	case n.Subscribed:

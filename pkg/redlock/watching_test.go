@@ -278,3 +278,38 @@ func TestManyStandbysElectAHolderAlthoughTheNodesAreSlow(t *testing.T) {
 		}
 	}
 }
+
+// A release notice reaches only some waiters. The others find a new token in each probe, and must check
+// each one (rule 15). That must not become polling.
+func TestWaitersDoNotPollABusyLock(t *testing.T) {
+	const short, long, seconds = 100 * time.Millisecond, time.Second, 10
+	for _, tc := range []struct {
+		waiters int
+		term    time.Duration
+		limit   int // requests per second, at three nodes together; about a quarter above the result
+	}{
+		{8, short, 300}, {8, long, 56},
+		{50, short, 560}, {50, long, 140},
+		{200, short, 1400}, {200, long, 270},
+	} {
+		c := newCrowd(t, 3, tc.waiters+1, 50*time.Microsecond, 100*time.Microsecond, 1)
+		takeTurns := func(d time.Duration) {
+			for range d / tc.term {
+				former := c.release()
+				c.in(2*time.Millisecond, func() { former.step(event{kind: eventContend}) })
+				c.run(tc.term)
+				if c.holder == nil {
+					t.Fatalf("%d waiters: no holder %v after a release", tc.waiters, tc.term)
+				}
+			}
+		}
+
+		takeTurns(c.opt.TTL) // until then, a waiter without a notice sleeps beside the first holder's key
+		before := c.requests()
+		takeTurns(seconds * time.Second)
+		if rate := (c.requests() - before) / seconds; rate > tc.limit {
+			t.Errorf("%d waiters and terms of %v cause %d requests per second, want at most %d",
+				tc.waiters, tc.term, rate, tc.limit)
+		}
+	}
+}

@@ -138,6 +138,8 @@ type link struct {
 	cut         bool          // messages are lost
 	deaf        bool          // replies are lost
 	refused     bool          // the node refuses connections
+	noNotices   bool          // release notices are lost
+	noticeDelay time.Duration // a release notice takes this much longer than a reply
 	channel     string        // where the node sends notices from
 	lastRequest time.Duration
 	lastReply   time.Duration
@@ -427,8 +429,8 @@ func (w *world) publish(node *memoryNode, keys Keys, n Notice) {
 					continue
 				}
 				receivers++ // a node does not know that a link is cut
-				if life := c.life; !l.cut {
-					w.in(l.trip(w), func() { c.notice(i, life, n) })
+				if life := c.life; !l.cut && !l.noNotices {
+					w.in(l.trip(w)+l.noticeDelay, func() { c.notice(i, life, n) })
 				}
 			}
 		}
