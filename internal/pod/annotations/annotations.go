@@ -65,12 +65,12 @@ const (
 	Nudge         = Prefix + "nudge"          // tool -> kubelet, which then updates the sidecar's files
 	AskedIn       = Prefix + "asked-in"       // controller -> sidecar, controller
 	Trial         = Prefix + "trial"          // controller -> sidecar, controller
-	WaitedFor     = Prefix + "waited-for"     // sidecar -> controller
+	WaitedFor     = Prefix + "waited-for"     // sidecar -> controller, for reliefs and rollouts
 	Relieve       = Prefix + "relieve"        // controller -> sidecar
 
-	LockHash  = Prefix + "lock-hash"  // webhook -> controller
-	NodesHash = Prefix + "nodes-hash" // webhook -> controller
-	SameAs    = Prefix + "same-as"    // webhook -> controller, tool
+	LockHash  = Prefix + "lock-hash"  // webhook -> webhook, controller
+	NodesHash = Prefix + "nodes-hash" // webhook -> webhook
+	SameAs    = Prefix + "same-as"    // webhook -> webhook, controller, tool
 	Conflict  = Prefix + "conflict"   // controller -> sidecar, controller, tool
 )
 
