@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/networkpolicy.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # The chart cannot know the API server's address, so by default the webhook is open to every client. Outgoing
 # connections are not limited, because the controller needs the API server, DNS and the Redis nodes.
 apiVersion: networking.k8s.io/v1

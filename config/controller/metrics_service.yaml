@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/controller.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/policies.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Limits what the controller can write, in case somebody steals its token.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/policies.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Limits the rights of podlease-sidecar-leases to Leases of podlease. A caller that may update the Lease has
 # rights of its own, for example for the leader election of the app, and is not limited.
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/mode.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Refuses a new Pod whose mode no webhook has applied. An older webhook ignores the mode, even if it adds the
 # sidecar. This rule is not in podlease-required, because a rollback replaces that policy.
 apiVersion: admissionregistration.k8s.io/v1

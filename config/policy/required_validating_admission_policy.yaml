@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/required.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Refuses a new Pod that asks for the sidecar and has not got it, as after an uninstall. Without the sidecar,
 # the Pod would work beside the active one.
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/policies.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Lets only the Pod's own sidecar, the controller, and users with "override" on roles.podlease.io change the role.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

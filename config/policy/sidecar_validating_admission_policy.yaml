@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/policies.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Lets the token of a sidecar change only the role of its own Pod. A policy cannot see which role allowed a
 # request. It therefore applies to callers that have the right "publish" and may not update Pods.
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/rbac.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # The heartbeats of kubelets, to take the Pods of a dead machine out of their Services.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/rbac.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Extra rights for Pods with podlease.io/fencing: kubernetes. Their fencing tokens come from a Lease
 # object in the namespace of the Pod. The admission policy podlease-leases limits these rights to Leases
 # of podlease. It recognises them by the missing verb "update".

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/rbac.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # The rights of a sidecar: it writes its role on its own Pod, and records events. The controller
 # binds them in the namespaces of injected Pods, never for the whole cluster.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/networkpolicy.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # A Redis node opens no connections, so it needs neither DNS nor any other outgoing connection. The kubelet's
 # probes always reach a Pod.
 apiVersion: networking.k8s.io/v1

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/redis.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,3 +1,6 @@
+# Code generated from charts/podlease/templates/redis.yaml. DO NOT EDIT.
+# Change that file, and run: go test ./test/apiserver/chart -update
+
 # Independent Redis nodes, without replication. A candidate needs the votes of a majority.
 apiVersion: apps/v1
 kind: StatefulSet

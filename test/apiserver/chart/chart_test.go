@@ -176,7 +176,7 @@ func fileName(o *unstructured.Unstructured) string {
 }
 
 var (
-	sourceLine = regexp.MustCompile(`(?m)^# Source: .*\n`)
+	sourceLine = regexp.MustCompile(`(?m)^# Source: (.*)\n`)
 	// The dots in the names match any character, which does no harm here.
 	helmLine         = regexp.MustCompile(`(?m)^ +(` + strings.Join(helmOnly, "|") + `):.*\n`)
 	emptyAnnotations = regexp.MustCompile(`(?m)^( *)annotations:\n((?: *#.*\n)*)( *)(\S)`)
@@ -205,20 +205,30 @@ func write(t *testing.T) {
 		}
 		dir := folder(o)
 		files[dir] = append(files[dir], fileName(o))
-		put(t, filepath.Join(configDir, dir, fileName(o)), withoutHelmLines(text))
+		source := "charts/" + sourceLine.FindStringSubmatch(text)[1]
+		put(t, filepath.Join(configDir, dir, fileName(o)), generatedFrom(source)+withoutHelmLines(text))
 	}
 	for dir, names := range files {
 		slices.Sort(names)
 		put(t, filepath.Join(configDir, dir, "kustomization.yaml"), kustomization(names))
 	}
 	put(t, filepath.Join(configDir, "default", "namespace.yaml"),
-		"apiVersion: v1\nkind: Namespace\nmetadata:\n  name: "+namespace+"\n")
+		generatedFrom(generator)+"apiVersion: v1\nkind: Namespace\nmetadata:\n  name: "+namespace+"\n")
 	put(t, filepath.Join(configDir, "default", "kustomization.yaml"), kustomization(
 		[]string{"namespace.yaml", "../rbac", "../controller", "../webhook", "../policy", "../redis"}))
 }
 
+// generator is the source of the files in config/ that no template of the chart has.
+const generator = "test/apiserver/chart/chart_test.go"
+
+// generatedFrom returns the header of a file in config/.
+func generatedFrom(source string) string {
+	return "# Code generated from " + source + ". DO NOT EDIT.\n" +
+		"# Change that file, and run: go test ./test/apiserver/chart -update\n\n"
+}
+
 func kustomization(names []string) string {
-	return "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources:\n- " +
+	return generatedFrom(generator) + "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources:\n- " +
 		strings.Join(names, "\n- ") + "\n"
 }
 
