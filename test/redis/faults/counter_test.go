@@ -25,6 +25,8 @@ const (
 	increments    = 10_000
 	maxPerTerm    = 20
 	minNewHolders = 500
+	// The server refuses late writes. Without a bound, that would hide leases that often end too early.
+	maxLateWrites = increments / 100
 
 	workerTTL        = 3 * time.Second
 	workerStopBudget = workerTTL / 4
@@ -192,26 +194,27 @@ func (c *worker) term(ctx context.Context, lease *redlock.Lease) error {
 	return nil
 }
 
-// runWorkers runs all workers. It calls half when half of the increments are done.
-func (t *sharedCounter) runWorkers(worker func(i int) error, half func()) {
+// runWorkers runs all workers. It calls half when half of the increments are done. The first error
+// ends all workers: they would wait for the failed increment until the spec's timeout.
+func (t *sharedCounter) runWorkers(ctx context.Context, worker func(ctx context.Context, i int) error, half func()) {
 	GinkgoHelper()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var running sync.WaitGroup
-	failed := make(chan error, workers)
 	for i := range workers {
 		running.Go(func() {
-			if err := worker(i); err != nil {
-				failed <- err
+			if err := worker(ctx, i); err != nil {
+				cancel(fmt.Errorf("worker %d: %w", i, err))
 			}
 		})
 	}
 	select {
 	case <-t.half:
 		half()
-	case err := <-failed:
-		Fail(err.Error())
+	case <-ctx.Done():
 	}
 	running.Wait()
-	Expect(failed).To(BeEmpty())
+	Expect(context.Cause(ctx)).To(Succeed())
 }
 
 var _ = Describe("A counter that 50 workers read and write", func() {
@@ -225,7 +228,7 @@ var _ = Describe("A counter that 50 workers read and write", func() {
 				all[i] = newWorker(i, servers, t)
 			}
 			began := boottime.Now()
-			t.runWorkers(func(i int) error { return all[i].work(ctx) }, func() {
+			t.runWorkers(ctx, func(ctx context.Context, i int) error { return all[i].work(ctx) }, func() {
 				servers[0].Kill()
 				if size == 1 {
 					servers[0].Restart(true) // without it, there is no quorum
@@ -237,13 +240,14 @@ var _ = Describe("A counter that 50 workers read and write", func() {
 				t.value(ctx), t.late.Load(), len(t.holders), t.newHolders(), workers,
 				(boottime.Now()-began).Round(time.Millisecond)))
 			Expect(t.value(ctx)).To(Equal(increments))
+			Expect(t.late.Load()).To(BeNumerically("<", maxLateWrites))
 			Expect(t.newHolders()).To(BeNumerically(">=", minNewHolders))
 		}, SpecTimeout(10*behaviour.Timeout))
 	}
 
 	It("loses increments without the lease", func(ctx SpecContext) {
 		t := newSharedCounter()
-		t.runWorkers(func(int) error {
+		t.runWorkers(ctx, func(ctx context.Context, _ int) error {
 			for {
 				if more, err := t.increment(ctx, time.Now().Add(behaviour.Timeout)); err != nil || !more {
 					return err
