@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	. "github.com/onsi/gomega"
-
 	"github.com/podlease/podlease/internal/testkit/need"
+
+	. "github.com/onsi/gomega"
 )
 
 // machine has the shell scripts that stand in for the programs of a machine, by name.
