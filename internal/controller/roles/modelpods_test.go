@@ -71,6 +71,10 @@ func (c *cluster) answers(p *modelPod) bool {
 	return !p.commandSince.IsZero() && !p.app.neverListens && c.now.Sub(p.commandSince) >= p.app.listensAfter
 }
 
+func (c *cluster) oldPodWorks() bool {
+	return c.holder != nil && c.old(c.holder) && c.answers(c.holder)
+}
+
 func (c *cluster) runKubelet(p *modelPod) {
 	ready := true
 	for _, k := range p.containers {

@@ -22,8 +22,8 @@ func TestTheStrongestMoveOfAPodIsRequestedOnce(t *testing.T) {
 		"another successor was preferred then":   {[]cause{cordon}, "cordon/uid-c", ""},
 		"the successor of that request is gone":  {[]cause{cordon}, "cordon/uid-d", "cordon/uid-b"},
 	} {
-		holder := candidate{Pod: podNamed("a", activeFor(time.Hour), annotated(annotations.StepDown, test.asked))}
-		holder.active = true
+		pod := podNamed("a", activeFor(time.Hour), annotated(annotations.StepDown, test.asked))
+		holder := newCandidate(pod, annotations.Role)
 		var moves []move
 		for _, why := range test.causes {
 			moves = append(moves, move{cause: why, from: holder, to: []candidate{b, c}})

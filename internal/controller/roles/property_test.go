@@ -125,7 +125,7 @@ func TestRolloutsEndAsInKubernetesAlone(t *testing.T) {
 			case old == 0:
 				t.Errorf("no old Pod is left: %+v", s)
 			default:
-				if kept++; got.holder == nil || !got.old(got.holder) || !got.answers(got.holder) {
+				if kept++; !got.oldPodWorks() {
 					t.Errorf("no old Pod works again: %+v", s)
 				}
 			}

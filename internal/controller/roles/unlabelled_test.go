@@ -51,7 +51,7 @@ func TestOldPodsThatCannotWriteChangeNoRollout(t *testing.T) {
 			if len(twin.that(twin.old)) == 0 || s.outlastsTrial() {
 				return
 			}
-			if keptOut++; c.holder == nil || !c.old(c.holder) || !c.answers(c.holder) {
+			if keptOut++; !c.oldPodWorks() {
 				t.Fatalf("no old Pod works again: %+v", s)
 			}
 
