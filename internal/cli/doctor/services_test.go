@@ -147,3 +147,14 @@ func TestServicesOfOtherWorkloadsAreIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestTheServiceOfAWorkloadWithoutPodleaseIsIgnored(t *testing.T) {
+	s := newShop()
+	s.selectAll()
+	s.services = []*corev1.Service{s.service}
+	s.candidates = nil
+	delete(s.workloads[0].Template.Labels, annotations.Inject)
+	if success, err := s.endpoints(t.Context()); success != "" || err != nil {
+		t.Errorf("doctor examines the Service: %q, %v", success, err)
+	}
+}
