@@ -28,17 +28,18 @@ var _ = It("Of several hosts that start podlease exec --wait=0s at once, one run
 	}
 	for round, hosts := range []int{2, 3, 3} {
 		codes := make([]int, hosts)
+		logs := make([]string, hosts)
 		var all sync.WaitGroup
 		for host := range codes {
 			all.Go(func() {
 				defer GinkgoRecover()
-				codes[host], _, _ = run(ctx, sidecartest.WithDefaultLease(
+				codes[host], _, logs[host] = run(ctx, sidecartest.WithDefaultLease(
 					fmt.Sprint("--lock=job-", round), fmt.Sprint("--identity=host-", host), "--wait=0s",
-					"--redis="+strings.Join(lists[host], ","), "--quarantine=0s",
+					"--redis="+strings.Join(lists[host], ","), "--quarantine=0s", "--log-level=debug",
 				), "true")
 			})
 		}
 		all.Wait()
-		Expect(codes).To(And(ContainElement(0), HaveEach(BeElementOf(0, 75))))
+		Expect(codes).To(And(ContainElement(0), HaveEach(BeElementOf(0, 75))), "%s", strings.Join(logs, "\n"))
 	}
 }, SpecTimeout(behaviour.Timeout))
