@@ -137,7 +137,7 @@ test-interop: $(GOTESTSUM) ## Run the tests with other software: containers, oth
 
 .PHONY: test-servers
 test-servers: ## Run the tests that need Redis on the newest Redis and Valkey of conda-forge (needs micromamba)
-	@hack/packages python3:python3
+	@hack/packages $(filter-out $(REDIS),$(TEST_PROGRAMS))
 	hack/test-servers
 
 .PHONY: test-debian
