@@ -43,10 +43,11 @@ func TestAMissingOrOldServerIsNamedWithCommandsThatInstallOne(t *testing.T) {
 		has     machine
 		problem string
 	}{
-		"no server is refused": {nil, "please install: redis-server"},
-		"Redis 6 is refused":   {machine{"redis": "echo Redis server v=6.0.16 sha=0"}, "has version 6.0.16"},
-		"Redis 7 passes":       {machine{"redis": "echo Redis server v=7.0.15 sha=0"}, ""},
-		"Valkey 10 passes":     {machine{"valkey": "echo Valkey server v=10.0.1 sha=0"}, ""},
+		"no server is refused":      {nil, "please install: redis-server"},
+		"Redis 6 is refused":        {machine{"redis": "echo Redis server v=6.0.16 sha=0"}, "has version 6.0.16"},
+		"a broken Redis is refused": {machine{"redis": "exit 127"}, "does not run"},
+		"Redis 7 passes":            {machine{"redis": "echo Redis server v=7.0.15 sha=0"}, ""},
+		"Valkey 10 passes":          {machine{"valkey": "echo Valkey server v=10.0.1 sha=0"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
