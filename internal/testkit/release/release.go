@@ -110,13 +110,14 @@ func (t Tree) Has(name string) bool {
 // Build builds all programs of the tree, and returns their folder. Several processes may call Build at
 // once: they take turns, so that only the first one writes the programs.
 func (t Tree) Build(ctx context.Context) (dir string, err error) {
-	turn, err := os.Open(string(t))
+	// All releases share one turn. With an empty cache, each build would compile the same libraries at once.
+	turn, err := os.Open(filepath.Dir(string(t)))
 	if err != nil {
 		return "", err
 	}
 	defer turn.Close()
 	if err := syscall.Flock(int(turn.Fd()), syscall.LOCK_EX); err != nil {
-		return "", fmt.Errorf("lock %s: %w", t, err)
+		return "", fmt.Errorf("lock %s: %w", turn.Name(), err)
 	}
 	dir = t.Path("build/programs")
 	_, err = t.Run(ctx, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", dir+"/", "./cmd/...")
