@@ -35,6 +35,9 @@ func specsOfCommands(old, now *version) {
 	}, SpecTimeout(timeout))
 }
 
+// manyPods marks a spec that runs up to 40 sidecars. Three such specs at once starve them all on two cores.
+const manyPods = Serial
+
 // specOfLongStops disturbs a planned stop in Pods that mix both versions. Only today's sidecar
 // is given a grace period, and only it is safe beside a podlease exec that froze before the stop.
 func specOfLongStops(old, now *version) {
@@ -50,7 +53,7 @@ func specOfLongStops(old, now *version) {
 			longstop.Pair{Holder: oldExec, Standby: oldSidecar, Short: true},
 			longstop.Pair{Holder: oldSidecar, Standby: oldExec, Short: true, Heard: true})
 		Expect(longest).To(HaveEach(BeNumerically(">", 0)), "no command got SIGTERM")
-	}, SpecTimeout(timeout))
+	}, manyPods, SpecTimeout(timeout))
 }
 
 // specOfGracePeriods does the same with a release whose programs also obey the grace period.
@@ -66,7 +69,7 @@ func specOfGracePeriods(old, now *version) {
 		longest := longstop.Run(ctx, uint64(GinkgoRandomSeed()),
 			longstop.Pair{Holder: oldExec, Standby: oldSidecar}, longstop.Pair{Holder: oldSidecar, Standby: oldExec})
 		Expect(longest).To(HaveEach(BeNumerically(">", 0)), "no command got SIGTERM")
-	}, SpecTimeout(timeout))
+	}, manyPods, SpecTimeout(timeout))
 }
 
 func mixedPod(
