@@ -57,14 +57,24 @@ func WorkingTree(ctx context.Context) (Tree, error) {
 	return Tree(strings.TrimSpace(dir)), err
 }
 
-// Checkout returns the source of the release. It stays in the user's cache, because Go's build
-// cache depends on the folder. Several processes may call Checkout at once.
-func (r Release) Checkout(ctx context.Context) (Tree, error) {
+// cacheDir returns the folder with the sources of the releases, and creates it if it is missing.
+func cacheDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
-	tree := Tree(filepath.Join(cache, "podlease-releases", r.Commit))
+	dir := filepath.Join(cache, "podlease-releases")
+	return dir, os.MkdirAll(dir, 0o750)
+}
+
+// Checkout returns the source of the release. It stays in the user's cache, because Go's build
+// cache depends on the folder. Several processes may call Checkout at once.
+func (r Release) Checkout(ctx context.Context) (Tree, error) {
+	cache, err := cacheDir()
+	if err != nil {
+		return "", err
+	}
+	tree := Tree(filepath.Join(cache, r.Commit))
 	if tree.Has("go.mod") {
 		return tree, nil
 	}
@@ -78,9 +88,6 @@ func (r Release) Checkout(ctx context.Context) (Tree, error) {
 func (r Release) extract(ctx context.Context, dir string) error {
 	repository, err := WorkingTree(ctx)
 	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(dir), 0o750); err != nil {
 		return err
 	}
 	temporary, err := os.MkdirTemp(filepath.Dir(dir), "incomplete-")
@@ -110,8 +117,12 @@ func (t Tree) Has(name string) bool {
 // Build builds all programs of the tree, and returns their folder. Several processes may call Build at
 // once: they take turns, so that only the first one writes the programs.
 func (t Tree) Build(ctx context.Context) (dir string, err error) {
-	// All releases share one turn. With an empty cache, each build would compile the same libraries at once.
-	turn, err := os.Open(filepath.Dir(string(t)))
+	cache, err := cacheDir()
+	if err != nil {
+		return "", err
+	}
+	// All trees share one turn. With an empty cache, each build would compile the same libraries at once.
+	turn, err := os.Open(cache)
 	if err != nil {
 		return "", err
 	}
