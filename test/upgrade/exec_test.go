@@ -35,11 +35,9 @@ func specsOfCommands(old, now *version) {
 	}, SpecTimeout(timeout))
 }
 
-// manyPods marks a spec that runs up to 40 sidecars. Three such specs at once starve them all on two cores.
-const manyPods = Serial
-
 // specOfLongStops disturbs a planned stop in Pods that mix both versions. Only today's sidecar
 // is given a grace period, and only it is safe beside a podlease exec that froze before the stop.
+// It is serial because it runs up to 40 sidecars: three such specs at once starve them all on two cores.
 func specOfLongStops(old, now *version) {
 	It("lets no command write after its successor if a fault hits a stop in a mixed Pod", func(ctx SpecContext) {
 		oldExec := longstop.Setup{
@@ -53,7 +51,7 @@ func specOfLongStops(old, now *version) {
 			longstop.Pair{Holder: oldExec, Standby: oldSidecar, Short: true},
 			longstop.Pair{Holder: oldSidecar, Standby: oldExec, Short: true, Heard: true})
 		Expect(longest).To(HaveEach(BeNumerically(">", 0)), "no command got SIGTERM")
-	}, manyPods, SpecTimeout(timeout))
+	}, Serial, SpecTimeout(timeout))
 }
 
 // specOfGracePeriods does the same with a release whose programs also obey the grace period.
@@ -69,7 +67,7 @@ func specOfGracePeriods(old, now *version) {
 		longest := longstop.Run(ctx, uint64(GinkgoRandomSeed()),
 			longstop.Pair{Holder: oldExec, Standby: oldSidecar}, longstop.Pair{Holder: oldSidecar, Standby: oldExec})
 		Expect(longest).To(HaveEach(BeNumerically(">", 0)), "no command got SIGTERM")
-	}, manyPods, SpecTimeout(timeout))
+	}, Serial, SpecTimeout(timeout))
 }
 
 func mixedPod(
