@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -85,6 +86,9 @@ func TestProduction(t *testing.T) {
 }
 
 func (f *fleet) shortStall(t *testing.T) {
+	// Candidates in this process share one heap, which sidecars do not. If its collection met the end of the
+	// stall, all would read their replies a second late, as after a stall of 4 s.
+	runtime.GC()
 	f.expectSameTerms(t, func() { f.quorum.stall(3 * time.Second) })
 }
 
