@@ -1,5 +1,5 @@
 # DNS of the test cluster. `cluster up` builds the image. As in many clusters, it caches for 30 s,
-# also that a name does not exist.
+# also that a name does not exist. Port 54 gives the same answers without a cache.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: coredns, namespace: kube-system}
@@ -32,6 +32,9 @@ data:
       }
       cache 30
     }
+    .:54 {
+      kubernetes cluster.local
+    }
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -56,4 +59,7 @@ metadata: {name: kube-dns, namespace: kube-system}
 spec:
   clusterIP: 10.96.0.10
   selector: {k8s-app: kube-dns}
-  ports: [{name: dns, port: 53, protocol: UDP}, {name: dns-tcp, port: 53, protocol: TCP}]
+  ports:
+  - {name: dns, port: 53, protocol: UDP}
+  - {name: dns-tcp, port: 53, protocol: TCP}
+  - {name: uncached, port: 54, protocol: TCP}

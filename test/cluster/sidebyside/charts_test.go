@@ -55,9 +55,6 @@ var (
 	// A Service with a number loses only the connections to an app that starts or stops.
 	handsOver = limits{bound: bound{requests: 25, idle: 10 * time.Second}, backWithin: 15 * time.Second}
 	failsOver = limits{backWithin: 35 * time.Second}
-	// The DNS caches the Pods of a headless Service for 30 s. If a rollout replaces them all sooner, the client
-	// dials dead addresses for the rest of that time. So does the control's, but its 30 s begin at another moment.
-	awaitsDNS = limits{bound: bound{requests: 60, idle: 30 * time.Second}, backWithin: 35 * time.Second}
 	// A worker without podlease goes on writing on a machine that is cut off.
 	workerFailsOver = limits{bound: bound{idle: failsOver.backWithin}, backWithin: failsOver.backWithin}
 )
@@ -71,7 +68,7 @@ var charts = []chart{
 	{
 		name: "mosquitto", helm: "helm4", user: mosquittoUser,
 		flags: []string{"--first-rollout=recreate"}, gain: adopt.FailOver, rollsBack: true,
-		upgrade: awaitsDNS, deadMachine: failsOver,
+		upgrade: handsOver, deadMachine: failsOver,
 	},
 	{
 		name: "postgres", helm: "helm", claim: "ReadWriteMany", user: postgresUser,

@@ -31,13 +31,14 @@ func pushgatewayUser() (*client, func(*side)) {
 	return c, nil
 }
 
-// clusterDNS is the address of CoreDNS in test/cluster/coredns.yaml.
-const clusterDNS = "10.96.0.10:53"
+// uncachedDNS is an address of CoreDNS in test/cluster/coredns.yaml. With the cache, each side would dial
+// deleted Pods for a random part of 30 s after a rollout, and that would hide a slow hand-over.
+const uncachedDNS = "10.96.0.10:54"
 
 // mosquittoUser publishes to any address of the headless Service, and waits for the acknowledgement.
 func mosquittoUser() (*client, func(*side)) {
 	dns := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return netns.Dialer(netns.OfNode(safeNode), clusterDNS)(ctx)
+		return netns.Dialer(netns.OfNode(safeNode), uncachedDNS)(ctx)
 	}}
 	return &client{500 * time.Millisecond, 15 * time.Second, func(ctx context.Context, s *side) error {
 		found, err := dns.LookupIP(ctx, "ip4", "mosquitto."+s.namespace+".svc.cluster.local.")
