@@ -134,27 +134,23 @@ func TestAServiceWithoutAnEndpointHasACause(t *testing.T) {
 }
 
 func TestServicesOfOtherWorkloadsAreIgnored(t *testing.T) {
-	for name, change := range map[string]func(s *corev1.Service){
-		"other labels":      func(s *corev1.Service) { s.Name, s.Spec.Selector["app"] = "db", "db" },
-		"another namespace": func(s *corev1.Service) { s.Namespace = "other" },
-		"no selector":       func(s *corev1.Service) { s.Spec.Selector = nil },
+	for name, change := range map[string]func(s *shop){
+		"other labels":      func(s *shop) { s.service.Name, s.service.Spec.Selector["app"] = "db", "db" },
+		"another namespace": func(s *shop) { s.service.Namespace = "other" },
+		"no selector":       func(s *shop) { s.service.Spec.Selector = nil },
+		"a workload without podlease": func(s *shop) {
+			s.candidates = nil
+			delete(s.workloads[0].Template.Labels, annotations.Inject)
+		},
 	} {
-		s := newShop()
-		s.selectAll()
-		change(s.service)
-		if _, ours := s.backendsOf(s.service, s.workloads); ours {
-			t.Errorf("doctor examines a Service with %s", name)
-		}
-	}
-}
-
-func TestTheServiceOfAWorkloadWithoutPodleaseIsIgnored(t *testing.T) {
-	s := newShop()
-	s.selectAll()
-	s.services = []*corev1.Service{s.service}
-	s.candidates = nil
-	delete(s.workloads[0].Template.Labels, annotations.Inject)
-	if success, err := s.endpoints(t.Context()); success != "" || err != nil {
-		t.Errorf("doctor examines the Service: %q, %v", success, err)
+		t.Run(name, func(t *testing.T) {
+			s := newShop()
+			s.selectAll()
+			s.services = []*corev1.Service{s.service}
+			change(s)
+			if success, err := s.endpoints(t.Context()); success != "" || err != nil {
+				t.Errorf("doctor examines the Service: %q, %v", success, err)
+			}
+		})
 	}
 }
