@@ -2,7 +2,6 @@ package e2e_test
 
 import (
 	"context"
-	"net"
 	"strconv"
 	"syscall"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/podlease/podlease/internal/base/boottime"
-	"github.com/podlease/podlease/internal/testkit/netns"
 	"github.com/podlease/podlease/internal/testkit/recorder"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -254,7 +252,7 @@ func specsOfRestart(ns string) {
 
 // answers reports whether a Pod's app accepts connections.
 func answers(ctx context.Context, pod *corev1.Pod) bool {
-	conn, err := netns.Dialer(cluster.network(pod.Spec.NodeName), net.JoinHostPort(pod.Status.PodIP, "8080"))(ctx)
+	conn, err := appOf(pod)(ctx)
 	if err != nil {
 		return false
 	}

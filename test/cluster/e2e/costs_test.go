@@ -3,10 +3,12 @@ package e2e_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -21,7 +23,7 @@ import (
 var (
 	// handOvers marks the measurement of many planned hand-overs.
 	handOvers = Label("hand-overs")
-	// costs marks the measurements for the table in docs/guarantees.md.
+	// costs marks the measurements for the table in docs/performance.md.
 	costs = Label("costs")
 )
 
@@ -79,18 +81,42 @@ func (v *view) cost(since time.Duration) (c cost) {
 	return c
 }
 
-// reportSpread reports the median, the 90th percentile and the maximum.
+// spread returns the median, the 90th percentile and the maximum.
+func spread(times []time.Duration) string {
+	sorted := slices.Sorted(slices.Values(times))
+	at := func(part float64) time.Duration {
+		return sorted[int(part*float64(len(sorted)-1)+0.5)].Round(time.Millisecond)
+	}
+	return fmt.Sprintf("median %v, p90 %v, max %v", at(0.5), at(0.9), at(1))
+}
+
 func reportSpread(event string, all []cost) {
-	slices.SortFunc(all, func(a, b cost) int { return int(a.without - b.without) })
+	var times []time.Duration
 	terms, forced := 0, 0
 	for _, c := range all {
+		times = append(times, c.without)
 		terms, forced = terms+c.terms, forced+c.forced
 	}
-	at := func(part float64) time.Duration {
-		return all[int(part*float64(len(all)-1)+0.5)].without.Round(time.Millisecond)
-	}
-	report("time without an active Pod, "+event, "median %v, p90 %v, max %v; %d terms began, %d ends looked forced",
-		at(0.5), at(0.9), at(1), terms, forced)
+	report("time without an active Pod, "+event, "%s; %d terms began, %d ends looked forced",
+		spread(times), terms, forced)
+}
+
+// deleteAndAwaitApp deletes a Pod, and returns the time at which its app closed an idle connection.
+func deleteAndAwaitApp(ctx context.Context, pod *corev1.Pod) (stopped time.Duration) {
+	GinkgoHelper()
+	conn, err := appOf(pod)(ctx)
+	Expect(err).NotTo(HaveOccurred())
+	defer conn.Close()
+	Expect(conn.SetDeadline(time.Now().Add(timeout))).To(Succeed())
+	// A Go server that shuts down would wait for the first request of a connection.
+	_, err = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: app\r\n\r\n")
+	Expect(err).NotTo(HaveOccurred())
+	Expect(conn.Read(make([]byte, 1))).To(Equal(1))
+
+	Expect(client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{})).To(Succeed())
+	_, err = io.Copy(io.Discard, conn)
+	Expect(err).NotTo(HaveOccurred())
+	return boottime.Now()
 }
 
 func specsOfCosts(ns string) {
@@ -107,8 +133,11 @@ func specsOfCosts(ns string) {
 			}
 			return all
 		}
+		// A sidecar says that it is active until its hook runs. By its answers alone, a late hook would look like a gain.
+		var afterApp []time.Duration
 		deleted := repeat(deletions, func(active recorder.Run) {
-			Expect(client.CoreV1().Pods(ns).Delete(ctx, active.Candidate, metav1.DeleteOptions{})).To(Succeed())
+			stopped := deleteAndAwaitApp(ctx, v.pod(active.Candidate))
+			afterApp = append(afterApp, v.nextTerm(ctx, active).First.Received-stopped)
 		})
 		restarted := repeat(restarts, func(recorder.Run) {
 			w.kubectl(ctx, "rollout", "restart", "deployment/"+w.name)
@@ -116,6 +145,7 @@ func specsOfCosts(ns string) {
 		})
 		v.expectExclusion()
 		reportSpread(fmt.Sprintf("%d deletions of the active Pod", deletions), deleted)
+		report("in these deletions, from the app's stop to the next active Pod", "%s", spread(afterApp))
 		reportSpread(fmt.Sprintf("%d rolling restarts", restarts), restarted)
 		expectPlanned(deleted)
 		expectPlanned(restarted)

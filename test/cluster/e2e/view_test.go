@@ -139,6 +139,11 @@ func sidecarOf(pod *corev1.Pod) recorder.Dial {
 	return netns.Dialer(cluster.network(pod.Spec.NodeName), net.JoinHostPort(pod.Status.PodIP, "8484"))
 }
 
+// appOf connects to a Pod's app in the same way.
+func appOf(pod *corev1.Pod) recorder.Dial {
+	return netns.Dialer(cluster.network(pod.Spec.NodeName), net.JoinHostPort(pod.Status.PodIP, "8080"))
+}
+
 func (v *view) pod(name string) *corev1.Pod {
 	GinkgoHelper()
 	v.mu.Lock()
