@@ -76,6 +76,8 @@ func commandCondition(pod *corev1.Pod) corev1.PodCondition {
 	return podview.Condition(pod, annotations.CommandWorks)
 }
 
+func (c candidate) gateReason() gateReason { return gateReason(c.gate.Reason) }
+
 // sidecarReason returns the reason of the condition podlease.io/active.
 func (c candidate) sidecarReason() string {
 	return podview.Condition(c.Pod, annotations.ActiveCondition).Reason
@@ -83,7 +85,7 @@ func (c candidate) sidecarReason() string {
 
 // trusted reports whether the Pod's revision has passed its trial, or has needed none.
 func (c candidate) trusted() bool {
-	return isProof(c.gate.Reason) || c.gate.Reason == oldRevision || c.gate.Reason == ""
+	return c.gateReason().isProof() || c.gateReason() == oldRevision || c.gateReason() == ""
 }
 
 func (c candidate) gone() bool { return !c.alive }

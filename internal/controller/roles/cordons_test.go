@@ -20,7 +20,7 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 	holds, asked := activeFor(time.Hour), annotated(annotations.StepDown, "cordon/uid-b")
 	ofJob := func(p *corev1.Pod) { p.OwnerReferences[0].APIVersion, p.OwnerReferences[0].Kind = "batch/v1", "Job" }
 	gate := annotated(annotations.Readiness, annotations.ReadinessGate)
-	holder, standby, lower := on("cordoned", "a", holds), on("free", "b"), map[string]string{"a": nodeCordoned}
+	holder, standby, lower := on("cordoned", "a", holds), on("free", "b"), map[string]lowering{"a": nodeCordoned}
 	type pods = []*corev1.Pod
 	for name, c := range map[string]struct {
 		pods   pods
@@ -28,7 +28,7 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 		want   planned
 	}{
 		"a standby elsewhere": {pods: pods{holder, standby, on("cordoned", "c")},
-			want: planned{lower: map[string]string{"a": nodeCordoned, "c": nodeCordoned}, stepDown: "a cordon/uid-b"}},
+			want: planned{lower: map[string]lowering{"a": nodeCordoned, "c": nodeCordoned}, stepDown: "a cordon/uid-b"}},
 		"a drain may still delete the Pod": {pods: pods{on("just", "a", holds), standby},
 			want: planned{lower: lower, requeueAfter: 2 * time.Second}},
 		"the standby did not take over": {pods: pods{on("cordoned", "a", holds, asked), standby},
@@ -51,14 +51,14 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 		"the only standby stays quick": {pods: pods{on("free", "a", holds), on("cordoned", "b")}},
 		"the role does not return to an old revision": {newest: newestIs("r2", 0),
 			pods: pods{on("cordoned", "a", holds, ofRevision("r2"), gate), standby},
-			want: planned{lower: map[string]string{"b": oldRevision}}},
+			want: planned{lower: map[string]lowering{"b": ofOldRevision}}},
 		"a rollout prefers another node": {newest: newestIs("r2", 0),
 			pods: pods{holder, on("cordoned", "b", ofRevision("r2"), gate), on("free", "c", ofRevision("r2"), gate)},
-			want: planned{lower: map[string]string{"a": oldRevision, "b": nodeCordoned}, stepDown: "a uid-c"}},
+			want: planned{lower: map[string]lowering{"a": ofOldRevision, "b": nodeCordoned}, stepDown: "a uid-c"}},
 		"the request of a rollout stays": {newest: newestIs("r2", 0),
 			pods: pods{on("cordoned", "a", holds, annotated(annotations.StepDown, "uid-c")),
 				on("free", "c", ofRevision("r2"), gate)},
-			want: planned{lower: map[string]string{"a": oldRevision}}},
+			want: planned{lower: map[string]lowering{"a": ofOldRevision}}},
 	} {
 		cordoned := map[string]time.Time{"cordoned": today.Add(-time.Minute), "just": today.Add(-time.Second)}
 		f := facts{pods: c.pods, newest: c.newest, cordoned: cordoned}

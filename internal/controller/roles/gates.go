@@ -18,19 +18,19 @@ import (
 // instead of a good one. Only a StatefulSet needs its Pods Ready to replace them.
 func (p *planner) gateOld(c candidate) {
 	switch {
-	case c.gate.Reason == "": // it replaces another Pod of its revision
+	case c.gateReason() == "": // it replaces another Pod of its revision
 		p.setGate(c, true, oldRevision, time.Time{})
 	case !c.trusted():
 		serves := c.active && c.gate.Status == corev1.ConditionTrue
 		open := serves || strings.HasPrefix(c.workload, "StatefulSet/")
-		p.setGate(c, open, c.gate.Reason, time.Time{})
+		p.setGate(c, open, c.gateReason(), time.Time{})
 	}
 }
 
 // gateCurrent sets the condition of a Pod of the newest revision. state is that revision's state.
-func (p *planner) gateCurrent(u update, c candidate, state string) {
-	if isProof(state) && len(u.fallbacks) == 0 {
-		p.setGate(c, true, state, time.Time{})
+func (p *planner) gateCurrent(u update, c candidate, state revisionState) {
+	if state.proven() && len(u.fallbacks) == 0 {
+		p.setGate(c, true, state.gateReason(), time.Time{})
 		return
 	}
 
@@ -41,10 +41,10 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 		remembered = c.gate.LastProbeTime.Time
 	}
 
-	fallsBack := state == commandFailed && len(u.fallbacks) > 0
+	fallsBack := state == trialFailed && len(u.fallbacks) > 0
 	switch failed := p.failureOf(u, c); {
-	case isProof(state):
-		p.setGate(c, true, state, remembered)
+	case state.proven():
+		p.setGate(c, true, state.gateReason(), remembered)
 	case !fallsBack && p.readyEarly(u, c, since):
 		p.setGate(c, true, commandStarted, remembered)
 	case failed.reason != "":
@@ -53,10 +53,10 @@ func (p *planner) gateCurrent(u update, c candidate, state string) {
 		if u.earnsSecondTrial(c, failed) {
 			p.editTrial(c, func(r *trialRecord) { r.RepeatAt = c.app.ended.FinishedAt.Add(secondTrialAfter).UTC() })
 		}
-	case state == commandNotTried && (c.active || c.onTrial()):
+	case state == trialPending && (c.active || c.onTrial()):
 		p.setGate(c, false, commandOnTrial, remembered)
 	default:
-		p.setGate(c, false, state, remembered)
+		p.setGate(c, false, state.gateReason(), remembered)
 	}
 }
 
@@ -71,7 +71,7 @@ func (p *planner) resetGates(u update) {
 // Kubernetes then deletes one old Pod after minReadySeconds. The last old Pod must outlast the
 // trial, because it takes over after a failure.
 func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
-	open := c.active && c.gate.Reason == commandStarted
+	open := c.active && c.gateReason() == commandStarted
 	if passing.IsZero() { // an old controller may have opened the gate, before an upgrade
 		return open && c.gate.LastProbeTime.IsZero() && c.app.ready
 	}
@@ -86,9 +86,9 @@ func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 	return canSpareOldPod || readyAfter == 0 || p.lastedElseRequeue(passing, readyAfter)
 }
 
-func (p *planner) setGate(c candidate, open bool, reason string, passing time.Time) {
+func (p *planner) setGate(c candidate, open bool, reason gateReason, passing time.Time) {
 	want := corev1.PodCondition{
-		Type: annotations.CommandWorks, Status: corev1.ConditionFalse, Reason: reason,
+		Type: annotations.CommandWorks, Status: corev1.ConditionFalse, Reason: string(reason),
 		LastProbeTime: metav1.NewTime(passing.Truncate(time.Second)),
 	}
 	if open {

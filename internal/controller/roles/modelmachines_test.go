@@ -194,7 +194,7 @@ func TestATrialIsRepeatedTwice(t *testing.T) {
 					faults, f.kind, completes, failures, interruptions)
 			}
 			if known := commandCondition(c.pods[len(c.pods)-1].Pod); faults == 3 &&
-				(known.Reason != trialInterrupted || known.Status != corev1.ConditionFalse || !c.old(c.holder)) {
+				(known.Reason != string(trialInterrupted) || known.Status != corev1.ConditionFalse || !c.old(c.holder)) {
 				t.Errorf("3 × %s: the new Pod has %+v, and %s is active", f.kind, known, c.holder.Name)
 			}
 		}

@@ -86,7 +86,7 @@ type deliveries map[election]time.Time
 func (d deliveries) holdBack(e election, pods []*corev1.Pod, p *plan, now time.Time) {
 	getsNewPriority := func(pod *corev1.Pod) bool {
 		handsOver := p.move != nil && pod == p.move.from.Pod
-		return !handsOver && pod.Annotations[annotations.Lowered] != p.lower[pod.UID]
+		return !handsOver && loweringOf(pod) != p.lower[pod.UID]
 	}
 	if slices.ContainsFunc(pods, getsNewPriority) {
 		d[e] = now.Add(podview.DeliveryTime)

@@ -40,27 +40,27 @@ func TestTheStrongestMoveOfAPodIsRequestedOnce(t *testing.T) {
 
 func TestAPlannedStepDownWaitsUntilTheStandbysKnowTheirPriority(t *testing.T) {
 	for name, c := range map[string]struct {
-		had, gets string // of the standby
+		had, gets lowering // of the standby
 		cause     cause
 		wait      time.Duration
 	}{
-		"a standby is lowered":        {"", oldRevision, rollout, 2 * time.Second},
-		"the successor is restored":   {commandNotTried, "", rollout, 2 * time.Second},
+		"a standby is lowered":        {"", ofOldRevision, rollout, 2 * time.Second},
+		"the successor is restored":   {awaitsTrial, "", rollout, 2 * time.Second},
 		"only the holder is lowered":  {"", "", cordon, 0},
-		"the holder's app has failed": {oldRevision, "", failedTrial, 0},
+		"the holder's app has failed": {ofOldRevision, "", failedTrial, 0},
 	} {
 		holder, standby, d, start := podNamed("a"), podNamed("b"), deliveries{}, time.Now()
-		standby.Annotations[annotations.Lowered] = c.had
+		standby.Annotations[annotations.Lowered] = string(c.had)
 		for _, after := range []time.Duration{0, time.Second, 2 * time.Second} {
 			p := plan{
-				lower: map[types.UID]string{holder.UID: oldRevision, standby.UID: c.gets},
+				lower: map[types.UID]lowering{holder.UID: ofOldRevision, standby.UID: c.gets},
 				move:  &move{cause: c.cause, from: candidate{Pod: holder}},
 			}
 			d.holdBack(election{}, []*corev1.Pod{holder, standby}, &p, start.Add(after))
 			if waits := p.move == nil; waits != (after < c.wait) || waits && after+p.requeueAfter != c.wait {
 				t.Errorf("%s, after %v: waits %v for %v, want a step-down after %v", name, after, waits, p.requeueAfter, c.wait)
 			}
-			standby.Annotations[annotations.Lowered] = c.gets
+			standby.Annotations[annotations.Lowered] = string(c.gets)
 		}
 		if len(d) > 0 {
 			t.Errorf("%s: the election stays in memory", name)

@@ -8,26 +8,10 @@ import (
 
 	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/lease/timing"
-	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // worksAfter is how long a container must run before it counts as working.
 const worksAfter = timing.Trial
-
-// Reasons for a lower priority, and for the condition podlease.io/command-works.
-const (
-	appNotRunning    = "AppNotRunning"
-	nodeCordoned     = "NodeCordoned"
-	oldRevision      = "OldRevision"
-	commandNotTried  = "CommandNotTried"
-	commandFailed    = annotations.CommandFailed
-	commandNotReady  = annotations.CommandNotReady
-	trialInterrupted = annotations.TrialInterrupted
-	commandOnTrial   = "CommandOnTrial"
-	commandStarted   = "CommandStarted"
-	commandWorks     = "CommandWorks"
-	otherWorkload    = "OtherWorkloadActive"
-)
 
 // facts is all that a plan depends on.
 type facts struct {
@@ -43,7 +27,7 @@ type facts struct {
 
 // plan has the changes that the Pods of one lock need.
 type plan struct {
-	lower       map[types.UID]string // the reason for each Pod; other Pods get their own priority back
+	lower       map[types.UID]lowering // the reason for each Pod; other Pods get their own priority back
 	conditions  map[types.UID]corev1.PodCondition
 	failures    map[types.UID]string      // how the Pod itself has failed its trial, and what follows
 	trials      map[types.UID]trialRecord // the records that change
@@ -71,7 +55,7 @@ type planner struct {
 // down.
 func makePlan(f facts) plan {
 	p := planner{facts: f, candidates: newCandidates(f)}
-	p.lower = map[types.UID]string{}
+	p.lower = map[types.UID]lowering{}
 	p.conditions = map[types.UID]corev1.PodCondition{}
 	p.failures = map[types.UID]string{}
 	p.interrupted = map[types.UID]string{}

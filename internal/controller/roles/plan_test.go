@@ -66,8 +66,10 @@ func annotated(key, value string) edit {
 	return func(p *corev1.Pod) { p.Annotations[key] = value }
 }
 
+func loweredAs(reason lowering) edit { return annotated(annotations.Lowered, string(reason)) }
+
 // gated makes a Pod wait for its revision's command. reason is the reason of the Pod's condition.
-func gated(reason string) edit {
+func gated(reason gateReason) edit {
 	return func(p *corev1.Pod) {
 		p.Spec.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: annotations.CommandWorks}}
 		if reason != "" {
@@ -76,16 +78,16 @@ func gated(reason string) edit {
 				status = corev1.ConditionTrue
 			}
 			p.Status.Conditions = []corev1.PodCondition{{Type: annotations.CommandWorks, Status: status,
-				Reason: reason}}
+				Reason: string(reason)}}
 		}
 	}
 }
 
 // planned is the plan that a test expects. The keys of its maps are the names of the Pods.
 type planned struct {
-	lower        map[string]string
-	stepDown     string // the Pod and the annotation's value
-	works        map[string]string
+	lower        map[string]lowering
+	stepDown     string                // the Pod and the annotation's value
+	works        map[string]gateReason // each after the status of its condition
 	requeueAfter time.Duration
 	uncordoned   []types.UID
 }
@@ -127,35 +129,28 @@ func expectPlanOf(t *testing.T, f facts, want planned) {
 	if got.move != nil {
 		stepDown = got.move.from.Name + " " + got.move.values()[0]
 	}
-	works := map[types.UID]string{}
+	works := map[types.UID]gateReason{}
 	for uid, c := range got.conditions {
-		works[uid] = string(c.Status) + " " + c.Reason
+		works[uid] = gateReason(string(c.Status) + " " + c.Reason)
 	}
-	if !maps.Equal(byName(got.lower), orEmpty(want.lower)) || stepDown != want.stepDown ||
-		!maps.Equal(byName(works), orEmpty(want.works)) || got.requeueAfter != want.requeueAfter {
+	if !maps.Equal(byName(got.lower), want.lower) || stepDown != want.stepDown ||
+		!maps.Equal(byName(works), want.works) || got.requeueAfter != want.requeueAfter {
 		t.Errorf("lower %v, step down %q, works %v, requeue after %v\nwant %+v",
 			got.lower, stepDown, works, got.requeueAfter, want)
 	}
 }
 
-func byName(m map[types.UID]string) map[string]string {
-	out := map[string]string{}
+func byName[T ~string](m map[types.UID]T) map[string]T {
+	out := map[string]T{}
 	for uid, v := range m {
 		out[strings.TrimPrefix(string(uid), "uid-")] = v
 	}
 	return out
 }
 
-func orEmpty(m map[string]string) map[string]string {
-	if m == nil {
-		return map[string]string{}
-	}
-	return m
-}
-
 func TestRoleMovesAwayFromAPodWhoseAppDoesNotRun(t *testing.T) {
 	since := "failed/" + today.Add(-time.Minute).Format(time.RFC3339)
-	lowered := annotated(annotations.Lowered, appNotRunning)
+	lowered := loweredAs(appNotRunning)
 	for name, c := range map[string]struct {
 		pods []*corev1.Pod
 		want planned
@@ -164,25 +159,25 @@ func TestRoleMovesAwayFromAPodWhoseAppDoesNotRun(t *testing.T) {
 		"just crashed": {pods: []*corev1.Pod{podNamed("a", crashed(1, time.Second), activeFor(time.Minute)),
 			podNamed("b", able)}, want: planned{requeueAfter: 2 * time.Second}},
 		"down": {pods: []*corev1.Pod{podNamed("a", crashed(1, 3*time.Second), activeFor(time.Minute)),
-			podNamed("b", able)}, want: planned{lower: map[string]string{"a": appNotRunning}, stepDown: "a " + since}},
+			podNamed("b", able)}, want: planned{lower: map[string]lowering{"a": appNotRunning}, stepDown: "a " + since}},
 		"standby is down": {pods: []*corev1.Pod{podNamed("a", able, activeFor(time.Minute)),
 			podNamed("b", crashed(1, 3*time.Second)), podNamed("c",
-				able)}, want: planned{lower: map[string]string{"b": appNotRunning}}},
+				able)}, want: planned{lower: map[string]lowering{"b": appNotRunning}}},
 		"never started, active for a moment": {pods: []*corev1.Pod{podNamed("a", neverStarted, activeFor(time.Second)),
 			podNamed("b", able)}, want: planned{requeueAfter: 2 * time.Second}},
 		"never started": {pods: []*corev1.Pod{podNamed("a", neverStarted, activeFor(time.Minute)),
-			podNamed("b", able)}, want: planned{lower: map[string]string{"a": appNotRunning}, stepDown: "a " + since}},
+			podNamed("b", able)}, want: planned{lower: map[string]lowering{"a": appNotRunning}, stepDown: "a " + since}},
 		"no other Pod": {pods: []*corev1.Pod{podNamed("a", crashed(1, time.Minute), activeFor(time.Minute))}},
 		"other Pod is down": {pods: []*corev1.Pod{podNamed("a", crashed(1, time.Minute), activeFor(time.Minute)),
 			podNamed("b", crashed(1, time.Minute))}},
 		"other Pod also crashed before": {
 			pods: []*corev1.Pod{podNamed("a", crashed(1, time.Minute), activeFor(time.Minute)),
 				podNamed("b", restarted(time.Second), lowered)},
-			want: planned{lower: map[string]string{"b": appNotRunning}, requeueAfter: 9 * time.Second},
+			want: planned{lower: map[string]lowering{"b": appNotRunning}, requeueAfter: 9 * time.Second},
 		},
 		"runs again, not for long": {pods: []*corev1.Pod{podNamed("a", restarted(4*time.Second), lowered),
 			podNamed("b", able, activeFor(time.Minute))},
-			want: planned{lower: map[string]string{"a": appNotRunning}, requeueAfter: 6 * time.Second}},
+			want: planned{lower: map[string]lowering{"a": appNotRunning}, requeueAfter: 6 * time.Second}},
 		"runs again": {pods: []*corev1.Pod{podNamed("a", restarted(10*time.Second), lowered),
 			podNamed("b", able, activeFor(time.Minute))}},
 		"other Pod is paused": {pods: []*corev1.Pod{podNamed("a", crashed(1, time.Minute), activeFor(time.Minute)),
@@ -207,21 +202,21 @@ func TestRolloutMovesTheRoleIfOnlyTheActivePodIsReady(t *testing.T) {
 	}{
 		"new Pod not ready": {pods: []*corev1.Pod{old("old", isActive), current("new")}},
 		"new Pod ready": {pods: []*corev1.Pod{old("old", isActive), current("new", able)},
-			want: planned{lower: map[string]string{"old": oldRevision}, stepDown: "old uid-new"}},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision}, stepDown: "old uid-new"}},
 		"two old Pods": {pods: []*corev1.Pod{old("old", isActive), old("old2"), current("new", able)},
-			want: planned{lower: map[string]string{"old": oldRevision, "old2": oldRevision}, stepDown: "old uid-new"}},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision, "old2": ofOldRevision}, stepDown: "old uid-new"}},
 		"new Pod active": {pods: []*corev1.Pod{old("old"), current("new", able, isActive)},
-			want: planned{lower: map[string]string{"old": oldRevision}}},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision}}},
 		"new Pod is terminating": {pods: []*corev1.Pod{old("old", isActive), current("new", able, deleted)}},
 		"old Pod is terminating": {pods: []*corev1.Pod{old("old", isActive, deleted), current("new", able)}},
 		"stepped down for another new Pod": {
 			pods: []*corev1.Pod{old("old", isActive, annotated(annotations.StepDown, "uid-new2")), current("new", able),
 				current("new2")},
-			want: planned{lower: map[string]string{"old": oldRevision}},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision}},
 		},
 		"stepped down for a deleted Pod": {
 			pods: []*corev1.Pod{old("old", isActive, annotated(annotations.StepDown, "uid-gone")), current("new", able)},
-			want: planned{lower: map[string]string{"old": oldRevision}, stepDown: "old uid-new"},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision}, stepDown: "old uid-new"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) { expectPlan(t, c.pods, "r2", c.want) })
@@ -242,82 +237,82 @@ func TestRolloutWaitsUntilTheCommandWorks(t *testing.T) {
 	}{
 		"first rollout, no active Pod": {
 			pods: []*corev1.Pod{current("a"), current("b")},
-			want: planned{works: map[string]string{"a": "False " + commandNotTried, "b": "False " + commandNotTried}},
+			want: planned{works: map[string]gateReason{"a": "False " + commandNotTried, "b": "False " + commandNotTried}},
 		},
 		"first rollout, just active": {
 			pods: []*corev1.Pod{current("a", activeFor(0)), current("b")},
-			want: planned{works: map[string]string{"a": "False " + commandOnTrial, "b": "False " + commandNotTried},
+			want: planned{works: map[string]gateReason{"a": "False " + commandOnTrial, "b": "False " + commandNotTried},
 				requeueAfter: time.Second},
 		},
 		"first rollout, active for a while": {
 			pods: []*corev1.Pod{current("a", activeFor(4*time.Second)), current("b")},
-			want: planned{works: map[string]string{"a": "True " + commandStarted, "b": "False " + commandNotTried},
+			want: planned{works: map[string]gateReason{"a": "True " + commandStarted, "b": "False " + commandNotTried},
 				requeueAfter: 6 * time.Second},
 		},
 		"first rollout, command works": {
 			pods: []*corev1.Pod{current("a", activeFor(10*time.Second)), current("b")},
-			want: planned{works: map[string]string{"a": works, "b": works}},
+			want: planned{works: map[string]gateReason{"a": works, "b": works}},
 		},
 		"a later Pod": {
 			pods: []*corev1.Pod{current("a", gated(commandWorks)), current("b")},
-			want: planned{works: map[string]string{"a": works, "b": works}},
+			want: planned{works: map[string]gateReason{"a": works, "b": works}},
 		},
 		"update begins": {
 			pods: []*corev1.Pod{old("old", activeFor(time.Minute)), current("a"), current("b")},
 			want: planned{
-				lower: map[string]string{"old": oldRevision, "b": commandNotTried}, stepDown: "old uid-a",
-				works: map[string]string{"a": "False " + commandNotTried, "b": "False " + commandNotTried},
+				lower: map[string]lowering{"old": ofOldRevision, "b": awaitsTrial}, stepDown: "old uid-a",
+				works: map[string]gateReason{"a": "False " + commandNotTried, "b": "False " + commandNotTried},
 			},
 		},
 		"on trial, and one old Pod left": {
 			pods: []*corev1.Pod{old("old"), current("a", activeFor(4*time.Second))},
-			want: planned{lower: map[string]string{"old": oldRevision},
-				works: map[string]string{"a": "False " + commandOnTrial}, requeueAfter: 6 * time.Second},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision},
+				works: map[string]gateReason{"a": "False " + commandOnTrial}, requeueAfter: 6 * time.Second},
 		},
 		"on trial, and two old Pods left": {
 			pods: []*corev1.Pod{old("old"), old("old2"), current("a", activeFor(4*time.Second))},
 			want: planned{
-				lower: map[string]string{"old": oldRevision, "old2": oldRevision},
-				works: map[string]string{"a": "True " + commandStarted}, requeueAfter: 6 * time.Second,
+				lower: map[string]lowering{"old": ofOldRevision, "old2": ofOldRevision},
+				works: map[string]gateReason{"a": "True " + commandStarted}, requeueAfter: 6 * time.Second,
 			},
 		},
 		"on trial, and the second old Pod was replaced": {
 			pods: []*corev1.Pod{old("old"), current("a", activeFor(4*time.Second), gated(commandStarted)), current("b")},
 			want: planned{
-				lower: map[string]string{"old": oldRevision, "b": commandNotTried},
-				works: map[string]string{"a": "True " + commandStarted,
+				lower: map[string]lowering{"old": ofOldRevision, "b": awaitsTrial},
+				works: map[string]gateReason{"a": "True " + commandStarted,
 					"b": "False " + commandNotTried}, requeueAfter: 6 * time.Second,
 			},
 		},
 		"passed": {
 			pods: []*corev1.Pod{old("old"), current("a", activeFor(10*time.Second)), current("b")},
-			want: planned{lower: map[string]string{"old": oldRevision},
-				works: map[string]string{"a": works, "b": works}},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision},
+				works: map[string]gateReason{"a": works, "b": works}},
 		},
 		"ended with 0": {
 			pods: []*corev1.Pod{old("old"),
 				current("a", gated(commandOnTrial), passedFor(3*time.Second), crashed(0, time.Second))},
-			want: planned{works: map[string]string{"a": works}, requeueAfter: 2 * time.Second},
+			want: planned{works: map[string]gateReason{"a": works}, requeueAfter: 2 * time.Second},
 		},
 		"failed": {
 			pods: []*corev1.Pod{old("old"), current("a", crashed(1, time.Second)), current("b")},
 			want: planned{
-				lower: map[string]string{"a": commandFailed, "b": commandFailed},
-				works: map[string]string{"a": "False " + commandFailed,
+				lower: map[string]lowering{"a": ofFailedRevision, "b": ofFailedRevision},
+				works: map[string]gateReason{"a": "False " + commandFailed,
 					"b": "False " + commandFailed}, requeueAfter: 2 * time.Second,
 			},
 		},
 		"failed, and the old Pod has the role again": {
 			pods: []*corev1.Pod{old("old", activeFor(time.Second), annotated(annotations.StepDown, "uid-a")),
 				current("a", restarted(time.Second))},
-			want: planned{lower: map[string]string{"a": commandFailed},
-				works: map[string]string{"a": "False " + commandFailed}},
+			want: planned{lower: map[string]lowering{"a": ofFailedRevision},
+				works: map[string]gateReason{"a": "False " + commandFailed}},
 		},
 		"the failed Pod was deleted": {
 			pods: []*corev1.Pod{old("old", activeFor(time.Minute), annotated(annotations.StepDown, "uid-gone")),
 				current("c")},
-			want: planned{lower: map[string]string{"old": oldRevision}, stepDown: "old uid-c",
-				works: map[string]string{"c": "False " + commandNotTried}},
+			want: planned{lower: map[string]lowering{"old": ofOldRevision}, stepDown: "old uid-c",
+				works: map[string]gateReason{"c": "False " + commandNotTried}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) { expectPlan(t, c.pods, "r2", c.want) })
@@ -328,13 +323,13 @@ func TestRollbackDoesNotWaitForTheFailedRevision(t *testing.T) {
 	expectPlan(t, []*corev1.Pod{
 		podNamed("good", ofRevision("r1"), able, gated(commandWorks), activeFor(time.Minute)),
 		podNamed("bad", ofRevision("r2"), crashed(1, 20*time.Second), gated(commandFailed),
-			annotated(annotations.Lowered, commandFailed)),
-	}, "r1", planned{lower: map[string]string{"bad": oldRevision},
-		works: map[string]string{"good": "True " + commandWorks, "bad": "False " + commandFailed}})
+			loweredAs(ofFailedRevision)),
+	}, "r1", planned{lower: map[string]lowering{"bad": ofOldRevision},
+		works: map[string]gateReason{"good": "True " + commandWorks, "bad": "False " + commandFailed}})
 }
 
 func TestRolloutDoesNotWaitIfAnotherWorkloadIsActive(t *testing.T) {
 	other := podNamed("other", able, activeFor(time.Minute))
 	expectPlan(t, []*corev1.Pod{other, podNamed("a", ofRevision("r2"), able, gated(""))}, "r2",
-		planned{works: map[string]string{"a": "True " + otherWorkload}})
+		planned{works: map[string]gateReason{"a": "True " + otherWorkload}})
 }

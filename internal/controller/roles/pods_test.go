@@ -87,7 +87,7 @@ func TestTrimPodKeepsTheFieldsThatControllersRead(t *testing.T) {
 	if a := appOf(got); a.running.IsZero() || a.ended == nil || a.ended.ExitCode != 7 {
 		t.Errorf("app %+v", a)
 	}
-	if !waitsForCommand(got) || commandCondition(got).Reason != commandFailed ||
+	if !waitsForCommand(got) || commandCondition(got).Reason != string(commandFailed) ||
 		got.Spec.ServiceAccountName != "orders" {
 		t.Errorf("gate, condition or ServiceAccount of %+v", got)
 	}

@@ -12,16 +12,29 @@ import (
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
+// lowering is why the controller lowers a Pod's priority: the value of podlease.io/lowered.
+type lowering string
+
+const (
+	nodeCordoned     lowering = "NodeCordoned"
+	ofOldRevision    lowering = "OldRevision"
+	awaitsTrial      lowering = "CommandNotTried" // another Pod of the revision gets the trial
+	ofFailedRevision lowering = "CommandFailed"
+	appNotRunning    lowering = "AppNotRunning"
+)
+
+func loweringOf(pod *corev1.Pod) lowering { return lowering(pod.Annotations[annotations.Lowered]) }
+
 // lowered has how far each reason ranks a Pod below the lowest priority that users have set in its
 // election. If the command of a new revision fails, an old Pod takes over before the other new Pods.
-var lowered = map[string]int{
-	nodeCordoned: -25, oldRevision: -50, appNotRunning: -100, commandNotTried: -100, commandFailed: -100,
+var lowered = map[lowering]int{
+	nodeCordoned: -25, ofOldRevision: -50, appNotRunning: -100, awaitsTrial: -100, ofFailedRevision: -100,
 }
 
 // priorityChanges returns the annotations that must change on each Pod. A Pod with a reason gets a
 // limit, and the user's priority stays as it is. Each limit counts from the lowest priority of these Pods, or from
 // plan.floor if that is lower.
-func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]string, floor int) map[types.UID]map[string]any {
+func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]lowering, floor int) map[types.UID]map[string]any {
 	for _, pod := range pods {
 		if !podview.Finished(pod) {
 			floor = min(floor, ownPriority(pod))
@@ -34,9 +47,9 @@ func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]string, floor int
 	return changes
 }
 
-func priorityAnnotations(pod *corev1.Pod, reason string, floor int) map[string]string {
+func priorityAnnotations(pod *corev1.Pod, reason lowering, floor int) map[string]string {
 	want := map[string]string{
-		annotations.Lowered: reason, annotations.Priority: usersAnnotation(pod),
+		annotations.Lowered: string(reason), annotations.Priority: usersAnnotation(pod),
 		annotations.PriorityLimit: "", annotations.SavedPriority: "",
 	}
 	if reason == "" {
@@ -61,7 +74,7 @@ func readsLimit(pod *corev1.Pod) bool {
 
 // usersAnnotation returns the value that the user has given podlease.io/priority, if any.
 func usersAnnotation(pod *corev1.Pod) string {
-	reason := pod.Annotations[annotations.Lowered]
+	reason := loweringOf(pod)
 	present := pod.Annotations[annotations.Priority]
 	limit, err := strconv.Atoi(pod.Annotations[annotations.PriorityLimit])
 	switch {

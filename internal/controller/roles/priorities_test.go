@@ -36,30 +36,33 @@ func TestUsersPrioritySurvivesTheControllersDecisions(t *testing.T) {
 		low      = "lowered=OldRevision "
 		borrowed = low + "priority=-57 priority-limit=-57 saved-priority=-7"
 	)
-	for name, c := range map[string]struct{ before, flag, other, reason, after string }{
+	for name, c := range map[string]struct {
+		before, flag, other, after string
+		reason                     lowering
+	}{
 		"nothing to do": {before: "priority=-100", after: "priority=-100"},
-		"lower":         {before: current, reason: oldRevision, after: current + low + "priority-limit=-50"},
-		"lower the lowest": {before: current + "priority=-100", reason: oldRevision,
+		"lower":         {before: current, reason: ofOldRevision, after: current + low + "priority-limit=-50"},
+		"lower the lowest": {before: current + "priority=-100", reason: ofOldRevision,
 			after: current + low + "priority=-100 priority-limit=-150"},
-		"below the chart's priority": {before: current, flag: "-80", reason: oldRevision,
+		"below the chart's priority": {before: current, flag: "-80", reason: ofOldRevision,
 			after: current + low + "priority-limit=-130"},
-		"below another Pod": {before: current, other: "priority=-70", reason: oldRevision,
+		"below another Pod": {before: current, other: "priority=-70", reason: ofOldRevision,
 			after: current + low + "priority-limit=-120"},
-		"a lowered Pod pulls no other down": {before: current, other: low + "priority=-50", reason: oldRevision,
+		"a lowered Pod pulls no other down": {before: current, other: low + "priority=-50", reason: ofOldRevision,
 			after: current + low + "priority-limit=-50"},
 		"restore":            {before: current + low + "priority=-50 priority-limit=-50", after: current + "priority=-50"},
-		"old sidecar: lower": {before: "priority=-7", reason: oldRevision, after: borrowed},
-		"old sidecar: never raise": {before: "priority=-100", reason: oldRevision,
+		"old sidecar: lower": {before: "priority=-7", reason: ofOldRevision, after: borrowed},
+		"old sidecar: never raise": {before: "priority=-100", reason: ofOldRevision,
 			after: low + "priority=-100 priority-limit=-150 saved-priority=-100"},
 		"old sidecar: another reason": {before: borrowed, reason: appNotRunning,
 			after: "lowered=AppNotRunning priority=-100 priority-limit=-107 saved-priority=-7"},
 		"old sidecar: restore": {before: borrowed, after: "priority=-7"},
-		"old sidecar: a user's change is saved": {before: borrowed + " priority=-3", reason: oldRevision,
+		"old sidecar: a user's change is saved": {before: borrowed + " priority=-3", reason: ofOldRevision,
 			after: low + "priority=-53 priority-limit=-53 saved-priority=-3"},
 		"old sidecar: a user's change stays":    {before: borrowed + " priority=-3", after: "priority=-3"},
 		"old controller: restore":               {before: low + "priority=-50"},
 		"old controller: a user's change stays": {before: low + "priority=-3", after: "priority=-3"},
-		"old controller: still lowered": {before: low + "priority=-50", reason: oldRevision,
+		"old controller: still lowered": {before: low + "priority=-50", reason: ofOldRevision,
 			after: low + "priority=-50 priority-limit=-50"},
 		"left by a rollback": {before: current + "priority-limit=-50", after: current},
 	} {
@@ -67,7 +70,7 @@ func TestUsersPrioritySurvivesTheControllersDecisions(t *testing.T) {
 		pod.Spec.InitContainers[0].Args = []string{"--priority=" + c.flag}
 		for round := range 2 { // the second round changes nothing
 			pods := cached(t, pod, podNamed("b", having(c.other)))
-			applyTo(pod, priorityChanges(pods, map[types.UID]string{pod.UID: c.reason}, 0)[pod.UID])
+			applyTo(pod, priorityChanges(pods, map[types.UID]lowering{pod.UID: c.reason}, 0)[pod.UID])
 			if !maps.Equal(pod.Annotations, want.Annotations) {
 				t.Errorf("%s, round %d: %v, want %v", name, round, pod.Annotations, want.Annotations)
 			}

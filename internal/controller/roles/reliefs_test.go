@@ -52,7 +52,7 @@ func TestStandbysRelieveAHolderThatKubernetesHasGivenUp(t *testing.T) {
 					"uid-lost": {Silent: true, GivenUp: today}, "uid-late": {Silent: true, GivenUp: today.Add(time.Minute)},
 				},
 			})
-			if !maps.Equal(byName(got.relieve), orEmpty(c.want)) || got.requeueAfter != c.requeue {
+			if !maps.Equal(byName(got.relieve), c.want) || got.requeueAfter != c.requeue {
 				t.Errorf("orders %v, requeue after %v; want %v, %v", got.relieve, got.requeueAfter, c.want, c.requeue)
 			}
 		})

@@ -65,19 +65,19 @@ func (p *planner) updateOf(workload string, newest revision) update {
 // active Pod is Ready, or if the new revision has not had its trial yet.
 func (p *planner) planUpdate(u update) {
 	u.unlabelled = p.recordSightings(u)
-	state := p.revisionState(u)
+	state := p.stateOf(u)
 	p.recordTrial(u, state)
 
 	for _, c := range u.old {
 		p.gateOld(c)
 	}
-	mustMove := state == commandNotTried
+	mustMove := state == trialPending
 	for _, c := range u.current {
 		p.gateCurrent(u, c, state)
 		mustMove = mustMove || podview.ReadyWhenActive(c.Pod)
 	}
 
-	if c, lost := u.lostTrial(); lost && state == commandNotTried {
+	if c, lost := u.lostTrial(); lost && state == trialPending {
 		mustMove = false
 		recorded := p.recordInterruption(u, c, termEnded)
 		if recorded {
@@ -87,14 +87,14 @@ func (p *planner) planUpdate(u update) {
 
 	switch target := p.target(u, state); {
 	case len(u.old) == 0:
-	case state == commandFailed:
-		p.lowerAll(u.current, commandFailed)
+	case state == trialFailed:
+		p.lowerAll(u.current, ofFailedRevision)
 		p.handBack(u)
 		p.planSecondTrial(u)
 	case target != nil:
-		p.lowerAll(u.old, oldRevision)
-		if state == commandNotTried {
-			p.lowerAll(u.current, commandNotTried)
+		p.lowerAll(u.old, ofOldRevision)
+		if state == trialPending {
+			p.lowerAll(u.current, awaitsTrial)
 			delete(p.lower, target.UID)
 			if target.app.ended != nil && !target.active { // after a failed start, a sidecar takes the lowest priority
 				p.floor = timing.LowestPriority
@@ -107,16 +107,16 @@ func (p *planner) planUpdate(u update) {
 
 	if len(u.fallbacks) > 0 {
 		untrusted := filter(u.old, func(c candidate) bool { return !c.trusted() })
-		p.lowerAll(untrusted, commandFailed)
+		p.lowerAll(untrusted, ofFailedRevision)
 	}
 }
 
 // recordTrial keeps podlease.io/trial of all Pods in step with the state of the newest revision.
-func (p *planner) recordTrial(u update, state string) {
+func (p *planner) recordTrial(u update, state revisionState) {
 	for _, c := range slices.DeleteFunc(slices.Concat(u.old, u.current), candidate.gone) {
 		p.editTrial(c, func(r *trialRecord) {
 			r.CanFail = c.revision == u.name && waitsForCommand(c.Pod) && len(u.fallbacks) > 0
-			if isProof(state) {
+			if state.proven() {
 				r.RepeatAt = time.Time{}
 			}
 			if u.secondTrials > 0 && len(u.old) > 0 {
@@ -126,7 +126,7 @@ func (p *planner) recordTrial(u update, state string) {
 	}
 }
 
-func (p *planner) lowerAll(candidates []candidate, reason string) {
+func (p *planner) lowerAll(candidates []candidate, reason lowering) {
 	for _, c := range candidates {
 		p.lower[c.UID] = reason
 	}
@@ -170,9 +170,9 @@ func (p *planner) handBack(u update) {
 
 // target returns the new Pod that must be active: the active one, or the first one that can take
 // over. It prefers a Pod whose node is not cordoned, and among those the Pod of the second trial.
-func (p *planner) target(u update, state string) (first *candidate) {
+func (p *planner) target(u update, state revisionState) (first *candidate) {
 	able := filter(u.current, candidate.canTakeOver)
-	if len(able) == 0 && state == commandNotTried {
+	if len(able) == 0 && state == trialPending {
 		// A Pod with a failing container contends after each standby that can take over.
 		able = filter(u.current, func(c candidate) bool { return c.mayNeedApp() && !u.hasOldRival(c) })
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -18,7 +17,7 @@ const stoppedTooLong = 3 * time.Second
 func (p *planner) planStoppedApps() {
 	standbyRuns := p.standbyRuns()
 	for _, c := range p.candidates {
-		wasLowered := c.Annotations[annotations.Lowered] == appNotRunning
+		wasLowered := loweringOf(c.Pod) == appNotRunning
 		switch {
 		case !c.alive:
 		case wasLowered && (c.app.running.IsZero() || !p.lastedElseRequeue(c.app.running, worksAfter)):
@@ -67,9 +66,9 @@ func (p *planner) stopped(c candidate) bool {
 func (p *planner) standbyRuns() bool {
 	return slices.ContainsFunc(p.candidates, func(c candidate) bool {
 		reason := p.lower[c.UID]
-		appWorks := c.Annotations[annotations.Lowered] != appNotRunning
+		appWorks := loweringOf(c.Pod) != appNotRunning
 		ableStandby := !c.active && c.canTakeOver()
-		mayWin := reason == "" || reason == oldRevision
+		mayWin := reason == "" || reason == ofOldRevision
 		return ableStandby && appWorks && mayWin
 	})
 }

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // A busy kubelet reports the start of a container many seconds late. A move would then kill an app
@@ -14,7 +12,7 @@ import (
 func TestRoleStaysWithACommandWhoseStartTheKubeletHasNotReported(t *testing.T) {
 	const term = 10 * time.Second
 	wrapped := func(p *corev1.Pod) { p.Spec.InitContainers[0].Args = []string{"--require-command"} }
-	lower := map[string]string{"a": appNotRunning}
+	lower := map[string]lowering{"a": appNotRunning}
 	moves := planned{lower: lower, stepDown: "a failed/" + today.Add(-term).Format(time.RFC3339)}
 	for name, c := range map[string]struct {
 		holder []edit
@@ -23,7 +21,7 @@ func TestRoleStaysWithACommandWhoseStartTheKubeletHasNotReported(t *testing.T) {
 		"first start": {holder: []edit{wrapped, neverStarted}},
 		"restart":     {holder: []edit{wrapped, crashed(1, time.Minute)}},
 		"restart with a low priority": {
-			holder: []edit{wrapped, crashed(1, time.Minute), annotated(annotations.Lowered, appNotRunning)},
+			holder: []edit{wrapped, crashed(1, time.Minute), loweredAs(appNotRunning)},
 			want:   planned{lower: lower},
 		},
 		"crash in this term":                {[]edit{wrapped, crashed(1, term/2)}, moves},

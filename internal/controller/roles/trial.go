@@ -22,19 +22,17 @@ const startedAfter = time.Second
 // trialLength is at least as long as Kubernetes alone would watch a new Pod.
 func (u update) trialLength() time.Duration { return max(worksAfter, u.minReady) }
 
-func isProof(reason string) bool { return reason == commandWorks || reason == otherWorkload }
-
-// revisionState returns the state of the newest revision. It is empty if no Pod waits for a trial.
-func (p *planner) revisionState(u update) string {
+// stateOf returns the state of the newest revision.
+func (p *planner) stateOf(u update) revisionState {
 	gated := filter(u.current, func(c candidate) bool { return waitsForCommand(c.Pod) })
-	proof := ""
+	proof := noTrial
 	for _, c := range gated {
-		if isProof(c.gate.Reason) {
-			proof = c.gate.Reason
+		if c.gateReason().isProof() {
+			proof = c.gateReason().proof()
 		}
 	}
 
-	proofIsFinal := proof != "" && len(u.fallbacks) == 0 // no old Pod could take over after a failure
+	proofIsFinal := proof.proven() && len(u.fallbacks) == 0 // no old Pod could take over after a failure
 	if len(gated) == 0 || proofIsFinal {
 		return proof
 	}
@@ -43,15 +41,15 @@ func (p *planner) revisionState(u update) string {
 	failed := slices.ContainsFunc(gated, func(c candidate) bool { return p.failureOf(u, c).reason != "" })
 	switch {
 	case slices.ContainsFunc(gated, func(c candidate) bool { return p.proves(u, c) }):
-		return commandWorks
+		return trialPassed
 	case failed && len(u.fallbacks) > 0:
-		return commandFailed
-	case proof != "", u.heldElsewhere: // the command cannot run now, so the rollout must not wait
-		return cmp.Or(proof, otherWorkload)
+		return trialFailed
+	case proof.proven(), u.heldElsewhere: // the command cannot run now, so the rollout must not wait
+		return cmp.Or(proof, trialSkipped)
 	case failed:
-		return commandFailed
+		return trialFailed
 	}
-	return commandNotTried
+	return trialPending
 }
 
 // proves reports whether the Pod has passed the trial. A command without probes may also do its
@@ -61,7 +59,7 @@ func (p *planner) proves(u update, c candidate) bool {
 		return false
 	}
 	passed := c.gate.LastProbeTime.Time
-	passedOnTrial := !passed.IsZero() && !isProof(c.gate.Reason)
+	passedOnTrial := !passed.IsZero() && !c.gateReason().isProof()
 	exitedByItself := c.app.finished() && !c.excused()
 	if passedOnTrial && exitedByItself && !c.app.ended.FinishedAt.Time.Before(passed.Add(u.minReady)) {
 		return true
@@ -70,7 +68,7 @@ func (p *planner) proves(u update, c candidate) bool {
 	if since.IsZero() {
 		return false
 	}
-	rolledBack := c.gate.Reason == oldRevision
+	rolledBack := c.gateReason() == oldRevision
 	return rolledBack || p.lastedElseRequeue(since, u.trialLength())
 }
 
@@ -99,7 +97,10 @@ func (p *planner) passingSince(c candidate) time.Time {
 }
 
 // failure is how a Pod has failed. It is zero if the Pod has not.
-type failure struct{ reason, text string }
+type failure struct {
+	reason gateReason
+	text   string
+}
 
 // explain adds what follows from the failure. It is empty if the failure has no text.
 func (f failure) explain(u update, c candidate) string {
@@ -120,11 +121,11 @@ func (f failure) explain(u update, c candidate) string {
 // reads earlier failures from the Pod's status and its condition, because a standby passes its
 // probes again.
 func (p *planner) failureOf(u update, c candidate) failure {
-	reason := c.gate.Reason
+	reason := c.gateReason()
 	ended := c.app.ended
 	switch {
 	case ended == nil, ended.ExitCode == exit.GaveUp, c.excused():
-	case isProof(reason) && (c.app.finished() || p.now.Sub(ended.FinishedAt.Time) > worksAfter):
+	case reason.isProof() && (c.app.finished() || p.now.Sub(ended.FinishedAt.Time) > worksAfter):
 		// A proven Pod does not fail by a clean exit, or by an exit long ago.
 	default:
 		return failure{commandFailed, fmt.Sprintf("The command ended with code %d", ended.ExitCode)}
@@ -137,7 +138,7 @@ func (p *planner) failureOf(u update, c candidate) failure {
 		return failure{commandNotReady, fmt.Sprintf("The command did not become ready within %v (a startupProbe adds "+
 			"time), or did not stay ready", podplan.StartLimit(c.Pod))}
 	}
-	if u.outOfRepeats() && !isProof(reason) {
+	if u.outOfRepeats() && !reason.isProof() {
 		return failure{reason: trialInterrupted} // each interruption has had its event
 	}
 	return failure{}
@@ -158,5 +159,5 @@ func (p *planner) overdue(c candidate) bool {
 }
 
 func (c candidate) onTrial() bool {
-	return c.gate.Reason == commandOnTrial || c.gate.Reason == commandStarted
+	return c.gateReason() == commandOnTrial || c.gateReason() == commandStarted
 }

@@ -57,7 +57,7 @@ func TestTrialNeedsReadiness(t *testing.T) {
 		oldPod   edit
 		minReady time.Duration
 
-		condition string
+		condition gateReason
 		handsBack bool
 		requeue   time.Duration
 	}{
@@ -132,16 +132,16 @@ func TestTrialNeedsReadiness(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			pod := podNamed("new", append([]edit{ofRevision("r2"), able, probed, gated("")}, c.pod...)...)
 			f := facts{pods: []*corev1.Pod{pod}, newest: newestIs("r2", c.minReady)}
-			want := planned{works: map[string]string{"new": c.condition}, lower: map[string]string{}, requeueAfter: c.requeue}
+			want := planned{works: map[string]gateReason{"new": c.condition}, lower: map[string]lowering{}, requeueAfter: c.requeue}
 			for n := range c.old {
 				old := podNamed(fmt.Sprint("old", n), ofRevision("r1"), able, probed, gated(commandWorks))
 				if c.oldPod != nil {
 					c.oldPod(old)
 				}
-				f.pods, want.lower[old.Name] = append(f.pods, old), oldRevision
+				f.pods, want.lower[old.Name] = append(f.pods, old), ofOldRevision
 			}
 			if c.condition == "False CommandNotReady" || c.condition == "False CommandFailed" {
-				want.lower = map[string]string{"new": commandFailed}
+				want.lower = map[string]lowering{"new": ofFailedRevision}
 			}
 			if c.handsBack {
 				want.stepDown = "new failed/" + pod.Annotations[annotations.ActiveSince]
@@ -168,14 +168,14 @@ func TestAFailurePromisesAnOldRevisionOnlyIfThereIsOne(t *testing.T) {
 func TestAStandbyWithAFailingContainerGetsTheRoleOnlyForATrial(t *testing.T) {
 	crashing := beside(corev1.ContainerStatus{LastTerminationState: ended(1, time.Second)})
 	holder := podNamed("old", ofRevision("r1"), able, gated(commandWorks), activeFor(time.Hour))
-	notTried := map[string]string{"new": "False " + commandNotTried}
+	notTried := map[string]gateReason{"new": "False " + commandNotTried}
 	for _, fails := range []edit{crashing, reports(annotations.ContainerFails)} {
 		standby := podNamed("new", ofRevision("r2"), able, gated(""), fails)
 		if podview.Obstacle(standby) == "" {
 			t.Error("a step-down or a cordon would give the role to the standby")
 		}
 		expectPlan(t, []*corev1.Pod{holder, standby}, "r2",
-			planned{works: notTried, lower: map[string]string{"old": oldRevision}, stepDown: "old uid-new"})
+			planned{works: notTried, lower: map[string]lowering{"old": ofOldRevision}, stepDown: "old uid-new"})
 	}
 	pulling := podNamed("new", ofRevision("r2"), able, gated(""), beside(corev1.ContainerStatus{}))
 	expectPlan(t, []*corev1.Pod{holder, pulling}, "r2", planned{works: notTried})
@@ -187,8 +187,8 @@ func TestASecondBadReleaseDoesNotReplaceTheGoodOne(t *testing.T) {
 		podNamed("bad", ofRevision("r2"), able, gated(commandNotReady)),
 		podNamed("worse", ofRevision("r3"), able, gated(commandNotReady), activeFor(0)),
 	}, "r3", planned{
-		lower: map[string]string{"bad": commandFailed, "worse": commandFailed}, stepDown: "worse failed/uid-good",
-		works:        map[string]string{"bad": "False " + commandNotReady, "worse": "False " + commandNotReady},
+		lower: map[string]lowering{"bad": ofFailedRevision, "worse": ofFailedRevision}, stepDown: "worse failed/uid-good",
+		works:        map[string]gateReason{"bad": "False " + commandNotReady, "worse": "False " + commandNotReady},
 		requeueAfter: time.Second,
 	})
 }
@@ -197,7 +197,7 @@ func TestDeletedPodDecidesNoTrial(t *testing.T) {
 	expectPlan(t, []*corev1.Pod{
 		podNamed("a", ofRevision("r2"), gated(commandFailed), crashed(0, time.Second), deleted),
 		podNamed("b", ofRevision("r2"), gated(commandFailed), able),
-	}, "r2", planned{works: map[string]string{"b": "False " + commandNotTried}})
+	}, "r2", planned{works: map[string]gateReason{"b": "False " + commandNotTried}})
 }
 
 func TestStartLimitFollowsTheProbes(t *testing.T) {

@@ -100,7 +100,7 @@ func (c candidate) excused() bool {
 		return false
 	case c.trial.Excused == endTime(end):
 		return true
-	case c.gate.Reason == commandFailed:
+	case c.gateReason() == commandFailed:
 		return false
 	default:
 		return c.machine.Silent || c.machine.LastSilence.Covers(end.FinishedAt.Time) || c.restartedWhole()

@@ -1,0 +1,58 @@
+package roles
+
+import "github.com/podlease/podlease/internal/pod/annotations"
+
+// This file has the states of a trial. Each plan derives the state of the newest revision from its
+// Pods (trial.go), and stores the result in the reasons of their conditions (gates.go).
+// docs/internals/controller.md has the table of all reasons.
+
+// revisionState says how far the newest revision of a workload has come in its trial.
+type revisionState int
+
+const (
+	noTrial      revisionState = iota // no Pod of the revision has the readiness gate
+	trialPending                      // the trial has not begun, still runs, or will be repeated
+	trialFailed                       // a Pod has failed, or the trial was interrupted too often
+	trialPassed
+	trialSkipped // another workload holds the lock, so the command cannot run
+)
+
+// gateReason returns the reason for a Pod that is not on trial itself, and has not failed itself.
+func (s revisionState) gateReason() gateReason {
+	return [...]gateReason{
+		trialPending: commandNotTried, trialFailed: commandFailed, trialPassed: commandWorks, trialSkipped: otherWorkload,
+	}[s]
+}
+
+// proven reports whether the rollout may go on.
+func (s revisionState) proven() bool { return s == trialPassed || s == trialSkipped }
+
+// gateReason is the reason of a Pod's condition podlease.io/command-works. It is empty until a plan
+// has seen the Pod.
+type gateReason string
+
+const (
+	commandNotTried  gateReason = "CommandNotTried"
+	commandOnTrial   gateReason = "CommandOnTrial"
+	commandStarted   gateReason = "CommandStarted" // on trial, and already Ready
+	commandWorks     gateReason = "CommandWorks"
+	otherWorkload    gateReason = "OtherWorkloadActive"
+	oldRevision      gateReason = "OldRevision" // the Pod was created when its revision was already old
+	commandFailed    gateReason = annotations.CommandFailed
+	commandNotReady  gateReason = annotations.CommandNotReady
+	trialInterrupted gateReason = annotations.TrialInterrupted
+)
+
+// proof returns the proven state that the reason stores, or noTrial.
+func (r gateReason) proof() revisionState {
+	switch r {
+	case commandWorks:
+		return trialPassed
+	case otherWorkload:
+		return trialSkipped
+	default:
+		return noTrial
+	}
+}
+
+func (r gateReason) isProof() bool { return r.proof().proven() }
