@@ -78,6 +78,11 @@ func choose(moves []move) *move {
 	return nil
 }
 
+// asksToHandOver reports whether the plan asks this Pod to step down.
+func (p *plan) asksToHandOver(pod *corev1.Pod) bool {
+	return p.move != nil && p.move.from.UID == pod.UID
+}
+
 // deliveries has, for each election, the time by which all standbys have read their new priorities.
 type deliveries map[election]time.Time
 
@@ -85,8 +90,7 @@ type deliveries map[election]time.Time
 // one could win, and the role would move twice.
 func (d deliveries) holdBack(e election, pods []*corev1.Pod, p *plan, now time.Time) {
 	getsNewPriority := func(pod *corev1.Pod) bool {
-		handsOver := p.move != nil && pod == p.move.from.Pod
-		return !handsOver && loweringOf(pod) != p.lower[pod.UID]
+		return !p.asksToHandOver(pod) && loweringOf(pod) != p.lower[pod.UID]
 	}
 	if slices.ContainsFunc(pods, getsNewPriority) {
 		d[e] = now.Add(podview.DeliveryTime)

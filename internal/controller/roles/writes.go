@@ -68,8 +68,7 @@ func (s situation) writes() []write {
 			s.clearRole(&w)
 		}
 
-		handsOver := s.plan.move != nil && s.plan.move.from.UID == pod.UID
-		if handsOver || pod.Labels[s.roleLabel] == annotations.RoleActive {
+		if s.plan.asksToHandOver(pod) || pod.Labels[s.roleLabel] == annotations.RoleActive {
 			active = append(active, w)
 			continue
 		}
@@ -101,7 +100,8 @@ func (s situation) addPlan(w *write) {
 		w.addEvent(corev1.EventTypeWarning, "TrialInterrupted", "HandOver", text)
 	}
 
-	if m := s.plan.move; m != nil && m.from.UID == pod.UID {
+	if s.plan.asksToHandOver(pod) {
+		m := s.plan.move
 		kind := corev1.EventTypeWarning
 		if m.cause.planned() {
 			kind = corev1.EventTypeNormal
