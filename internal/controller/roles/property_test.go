@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,7 +14,9 @@ import (
 	"github.com/podlease/podlease/internal/admission/injection"
 )
 
-var seeds = flag.Uint64("seeds", 5, "how many random rollouts each test tries; make sim tries more")
+const defaultSeeds = 5
+
+var seeds = flag.Uint64("seeds", defaultSeeds, "how many random rollouts each test tries; make sim tries more")
 
 var modelSettings = injection.Settings{
 	Image: "podlease-sidecar:v1", ToolImage: "podlease-exec:v1", Version: "v1",
@@ -108,9 +111,10 @@ func (s scenario) outlastsTrial() bool {
 // The rule of docs/lifecycle.md#rollouts.
 func TestRolloutsEndAsInKubernetesAlone(t *testing.T) {
 	t.Parallel()
-	var kept, completed, tooLate int
+	var ran, kept, completed, tooLate int
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			ran++
 			s := newScenario(seed)
 			control, controlCompletes := rollOut(t, s, false)
 			got, completes := rollOut(t, s, true)
@@ -132,4 +136,14 @@ func TestRolloutsEndAsInKubernetesAlone(t *testing.T) {
 		})
 	}
 	t.Logf("%d rollouts completed, %d kept an old Pod, %d failed only after their end", completed, kept, tooLate)
+	expectReached(t, ran, completed, kept)
+}
+
+// expectReached fails unless a tenth of the seeds has reached each assertion. It allows the replay of a
+// single seed.
+func expectReached(t *testing.T, ran int, reached ...int) {
+	t.Helper()
+	if ran >= defaultSeeds && 10*slices.Min(reached) < ran {
+		t.Errorf("%v of %d seeds have reached the assertions, want a tenth for each", reached, ran)
+	}
 }
