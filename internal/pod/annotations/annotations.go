@@ -97,6 +97,10 @@ const StepDownFailed = "failed/"
 // writes it. The sidecar and the controller read it.
 const StepDownCordon = "cordon/"
 
+// StepDownUnlabelled ends a value of [StepDown] if the Pod lacks the label active, so that the
+// controller only assumes that it is active. The controller writes it, and the sidecar reads it.
+const StepDownUnlabelled = "/unlabelled"
+
 // ActiveCondition is the type of the Pod condition that the readiness gate uses. The sidecar writes
 // it. The kubelet reads its status, and the controller and the tool read its reason.
 const ActiveCondition = Prefix + "active"

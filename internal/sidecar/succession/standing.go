@@ -165,5 +165,7 @@ func (m *stateMachine) record(now time.Duration, f facts) (asked bool, place str
 		place, _, _ = strings.Cut(f.pod.turn, " ")
 	}
 	newRequest := f.pod.stepDown != "" && f.pod.stepDown != before.stepDown
-	return before.known && newRequest, place
+	// A drained holder lacks the label too, and must keep its lease until its app has finished.
+	mistaken := f.term == "" && strings.HasSuffix(f.pod.stepDown, annotations.StepDownUnlabelled)
+	return before.known && newRequest && !mistaken, place
 }

@@ -92,6 +92,8 @@ func (s *story) command(name string, args []string) (known bool) {
 		f.pod.read(podinfo.Pod{Annotations: s.annotations, Labels: s.annotations}, &s.cfg, func(message, key, _ string) {
 			s.note("%s: %s", key, message)
 		})
+	case "drain":
+		f.term = ""
 	case "retire":
 		f.retired, f.podEnds, f.contends = true, true, false
 	case "run":
