@@ -14,8 +14,11 @@ import (
 // Revisions has the newest revision of each workload, as in [podview.Revision].
 type Revisions map[string]string
 
-// IsOld reports whether a rollout replaces the Pod.
+// IsOld reports whether a rollout replaces the Pod, or would if the Pod still had its owner.
 func (r Revisions) IsOld(c Candidate) bool {
+	if podview.HasLostOwner(c.Pod) {
+		return len(r) > 0
+	}
 	return r[c.Workload] != "" && r[c.Workload] != podview.Revision(c.Pod)
 }
 

@@ -21,6 +21,7 @@ type candidate struct {
 	revision string // of the workload; empty if the workload has no revisions
 	alive    bool   // false for a finished Pod, and during deletion
 	active   bool
+	stray    bool
 	app      appState
 	gate     corev1.PodCondition // the condition podlease.io/command-works, as the last plan has left it
 	trial    trialRecord
@@ -41,6 +42,7 @@ func newCandidates(f facts) []candidate {
 	for _, pod := range f.pods {
 		c := newCandidate(pod, f.roleLabel)
 		c.machine = f.machines[pod.UID]
+		c.stray = slices.Contains(f.strays, pod)
 		out = append(out, c)
 	}
 	slices.SortFunc(out, func(a, b candidate) int {
@@ -95,6 +97,9 @@ func (c candidate) contends() bool {
 }
 
 func (c candidate) canTakeOver() bool { return c.contends() && podview.Obstacle(c.Pod) == "" }
+
+// canFallBack reports whether the Pod could take over from a revision that fails.
+func (c candidate) canFallBack() bool { return c.trusted() && c.contends() && !c.app.running.IsZero() }
 
 // activeSince returns when the Pod's term began, or zero if that is unknown.
 func (c candidate) activeSince() time.Time {

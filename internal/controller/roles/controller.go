@@ -44,7 +44,8 @@ type (
 type Controller struct {
 	// Client has a cache with the indexes of the packages podcache and conflicts.
 	Client client.Client
-	// Live reads the owners of Pods without a cache, because only a rollout needs them.
+	// Live reads the owners of Pods without a cache, because only a lock with several owners or
+	// revisions needs them.
 	Live      client.Reader
 	Pauses    Pauses
 	Machines  *machines.Controller
@@ -64,6 +65,7 @@ type memory struct {
 	// lastCleared has, for each election, the last term whose role label the controller has cleared.
 	lastCleared map[election]term
 	sightings   map[election]sightings
+	strayWaits  map[election]strayWait
 }
 
 // SetupWithManager registers the controller and its metric.
@@ -115,7 +117,9 @@ func (c *Controller) reconcile(ctx context.Context, l lock) (ctrl.Result, error)
 		return ctrl.Result{}, err
 	}
 
-	stored, _ := c.memories.LoadOrStore(l, &memory{deliveries{}, map[election]term{}, map[election]sightings{}})
+	stored, _ := c.memories.LoadOrStore(l, &memory{
+		deliveries{}, map[election]term{}, map[election]sightings{}, map[election]strayWait{},
+	})
 	m, _ := stored.(*memory)
 	var next plan
 	if len(rivals) > 0 {
@@ -164,19 +168,20 @@ func (c *Controller) observe(ctx context.Context, e election, pods []*corev1.Pod
 	}
 	s.lockPaused = &paused
 
-	newest, err := c.newestRevisions(ctx, pods)
-	if err != nil {
+	f := facts{pods: pods, cordoned: c.cordons.all(), roleLabel: c.RoleLabel, now: s.now}
+	if err := f.readOwners(ctx, c.Live); err != nil {
 		return s, err
 	}
-	f := facts{pods: pods, newest: newest, cordoned: c.cordons.all(), roleLabel: c.RoleLabel, now: s.now}
 	f.machines = map[types.UID]machines.Status{}
 	for _, pod := range pods {
 		f.machines[pod.UID] = c.Machines.Of(pod)
 	}
 
 	f.lastSightings = m.sightings[e]
+	f.lastStrayWait = m.strayWaits[e]
 	s.plan = makePlan(f)
 	m.sightings[e] = s.plan.sightings
+	m.strayWaits[e] = s.plan.strayWait
 	m.deliveries.holdBack(e, pods, &s.plan, s.now)
 	s.planned = true
 	return s, nil

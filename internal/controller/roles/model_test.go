@@ -26,10 +26,13 @@ type cluster struct {
 	t        *testing.T
 	podlease bool // false for the control
 
-	now     time.Time
-	newest  int // 1 before the update, and then 2 or more
-	pods    []*modelPod
-	created int
+	now    time.Time
+	newest int // 1 before the update, and then 2 or more
+	pods   []*modelPod
+	// leftBehind are Pods that still run, but that the workload no longer counts.
+	leftBehind []*modelPod
+	orphaned   []string // ReplicaSets
+	created    int
 	// endedBesideOld means that the app of a new Pod has ended while an old Pod existed.
 	endedBesideOld bool
 	oldRestarted   bool // by a fault of its machine
@@ -38,6 +41,7 @@ type cluster struct {
 	busyUntil  time.Time // a former holder keeps the lease while its command finishes
 	deliveries deliveries
 	sightings  sightings
+	strayWait  strayWait
 	changed    bool // since the last plan
 	nextPlan   time.Time
 	plans      []plan
@@ -51,7 +55,7 @@ func (c *cluster) run(limit time.Duration, done func() bool) bool {
 		if c.podlease {
 			c.runSidecars()
 		}
-		for _, p := range c.that((*modelPod).reachable) {
+		for _, p := range c.all((*modelPod).reachable) {
 			c.runKubelet(p)
 		}
 		if c.podlease {
@@ -66,6 +70,11 @@ func (c *cluster) run(limit time.Duration, done func() bool) bool {
 
 func (c *cluster) that(are func(*modelPod) bool) []*modelPod {
 	return slices.DeleteFunc(slices.Clone(c.pods), func(p *modelPod) bool { return !are(p) })
+}
+
+// all is like that, but includes the Pods that are left behind.
+func (c *cluster) all(are func(*modelPod) bool) []*modelPod {
+	return slices.DeleteFunc(slices.Concat(c.pods, c.leftBehind), func(p *modelPod) bool { return !are(p) })
 }
 
 func (c *cluster) old(p *modelPod) bool { return p.revision != c.newest }
@@ -199,16 +208,19 @@ func (c *cluster) runController() {
 	if !c.changed && (c.nextPlan.IsZero() || c.now.Before(c.nextPlan)) {
 		return
 	}
-	f := facts{roleLabel: annotations.Role, now: c.now, newest: map[string]revision{
-		c.kind + "/orders": {c.revisionName(c.newest), c.minReady},
-	}}
+	f := facts{roleLabel: annotations.Role, now: c.now}
 	f.machines = map[types.UID]machines.Status{}
-	for _, p := range c.pods {
+	for _, p := range slices.Concat(c.pods, c.leftBehind) {
 		f.pods, f.machines[p.UID] = append(f.pods, cached(c.t, p.Pod)...), p.machine.Status
 	}
+	if err := f.readOwners(c.t.Context(), modelOwners{c: c}); err != nil {
+		c.t.Fatal(err)
+	}
+	f.lastStrayWait = c.strayWait
 	f.lastSightings = c.sightings
 	plan := makePlan(f)
 	c.sightings = plan.sightings
+	c.strayWait = plan.strayWait
 	c.deliveries.holdBack(election{}, f.pods, &plan, c.now)
 	c.plans = append(c.plans, plan)
 	c.changed, c.nextPlan = false, time.Time{}
@@ -218,7 +230,7 @@ func (c *cluster) runController() {
 	s := situation{pods: f.pods, roleLabel: f.roleLabel, now: c.now, plan: plan, planned: true}
 	s.stale = stale(f.pods, f.roleLabel, term{})
 	for _, w := range s.writes() {
-		c.apply(c.that(func(p *modelPod) bool { return p.UID == w.pod.UID })[0], w.whole())
+		c.apply(c.all(func(p *modelPod) bool { return p.UID == w.pod.UID })[0], w.whole())
 	}
 }
 

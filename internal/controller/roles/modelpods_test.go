@@ -199,12 +199,14 @@ func (c *cluster) runSidecars() {
 		}
 		c.endTerm(finish)
 	}
-	for _, p := range c.that(func(p *modelPod) bool { return p.reachable() && p != c.holder }) {
+	for _, p := range c.all(func(p *modelPod) bool { return p.reachable() && p != c.holder }) {
 		p.stepDown = p.Annotations[annotations.StepDown] // a standby ignores the request, also in its next term
 		c.publishHolder(p)
 	}
-	standbys := c.that(func(p *modelPod) bool {
-		return p.reachable() && p.containers[0].status.State.Running != nil && !c.now.Before(p.restsUntil)
+	standbys := c.all(func(p *modelPod) bool {
+		// Only the lowest rank waits for long enough to matter here: for half a TTL.
+		waits := p.priority() == lowestLimit && c.now.Sub(c.busyUntil) < 5*time.Second
+		return p.reachable() && p.containers[0].status.State.Running != nil && !c.now.Before(p.restsUntil) && !waits
 	})
 	if c.holder == nil && c.now.After(c.busyUntil) && len(standbys) > 0 {
 		c.random.Shuffle(len(standbys), func(i, j int) { standbys[i], standbys[j] = standbys[j], standbys[i] })

@@ -18,6 +18,7 @@ const (
 	stoppedApp cause = iota
 	failedTrial
 	rollout
+	strayHolder
 	cordon
 )
 
@@ -28,6 +29,7 @@ func (c cause) planned() bool { return c >= rollout }
 // prefixes begin the values of podlease.io/step-down.
 var prefixes = map[cause]string{
 	stoppedApp: annotations.StepDownFailed, failedTrial: annotations.StepDownFailed, cordon: annotations.StepDownCordon,
+	strayHolder: "stray/",
 }
 
 // move is a rule's proposal that the active Pod steps down.
@@ -54,7 +56,7 @@ func (m move) values() (values []string) {
 		// A Pod without the label may be a standby, which ignores the request. With the same value, it
 		// would not be asked again when it does become active.
 		if !m.from.active {
-			values = append(values, value+"/unlabelled")
+			values = append(values, value+annotations.StepDownUnlabelled)
 		}
 		values = append(values, value)
 	}

@@ -16,6 +16,7 @@ const worksAfter = timing.Trial
 // facts is all that a plan depends on.
 type facts struct {
 	pods      []*corev1.Pod                 // of one lock
+	strays    []*corev1.Pod                 // some of pods
 	newest    map[string]revision           // by workload
 	cordoned  map[string]time.Time          // since when, by the name of the Kubernetes node
 	machines  map[types.UID]machines.Status // by Pod
@@ -23,6 +24,7 @@ type facts struct {
 	now       time.Time
 
 	lastSightings sightings
+	lastStrayWait strayWait
 }
 
 // plan has the changes that the Pods of one lock need.
@@ -40,6 +42,7 @@ type plan struct {
 	// uncordoned are the Pods whose request to leave a cordoned node no longer applies.
 	uncordoned []types.UID
 	sightings  sightings
+	strayWait  strayWait
 	// requeueAfter is the time until the plan can change without an event. Zero means never.
 	requeueAfter time.Duration
 }
@@ -49,6 +52,7 @@ type planner struct {
 	facts
 	candidates []candidate
 	proposed   []move
+	targets    []types.UID // the new Pod of each rollout that must be active
 }
 
 // makePlan decides which Pods of a lock get a lower priority, and whether the active Pod steps
@@ -65,8 +69,10 @@ func makePlan(f facts) plan {
 	for workload, newest := range f.newest {
 		p.planUpdate(p.updateOf(workload, newest))
 	}
+	p.rankStrays()
 	p.planStoppedApps()
 	p.planCordons()
+	p.planStrayHolder()
 	p.planReliefs()
 	p.move = choose(p.proposed)
 	return p.plan

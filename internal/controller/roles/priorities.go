@@ -21,14 +21,21 @@ const (
 	awaitsTrial      lowering = "CommandNotTried" // another Pod of the revision gets the trial
 	ofFailedRevision lowering = "CommandFailed"
 	appNotRunning    lowering = "AppNotRunning"
+	stray            lowering = "Stray"
 )
 
 func loweringOf(pod *corev1.Pod) lowering { return lowering(pod.Annotations[annotations.Lowered]) }
+
+// lowestLimit is the lowest rank that a sidecar knows.
+const lowestLimit = 2 * timing.LowestPriority
 
 // lowered has how far each reason ranks a Pod below the lowest priority that users have set in its
 // election. If the command of a new revision fails, an old Pod takes over before the other new Pods.
 var lowered = map[lowering]int{
 	nodeCordoned: -25, ofOldRevision: -50, appNotRunning: -100, awaitsTrial: -100, ofFailedRevision: -100,
+	// A stray Pod waits for half a TTL, and so outwaits the rest of an old Pod that has just handed over.
+	// Otherwise it would win whenever a new revision fails at its start.
+	stray: lowestLimit,
 }
 
 // priorityChanges returns the annotations that must change on each Pod. A Pod with a reason gets a
@@ -55,7 +62,7 @@ func priorityAnnotations(pod *corev1.Pod, reason lowering, floor int) map[string
 	if reason == "" {
 		return want
 	}
-	limit := floor + lowered[reason]
+	limit := max(floor+lowered[reason], lowestLimit)
 	want[annotations.PriorityLimit] = strconv.Itoa(limit)
 	if !readsLimit(pod) {
 		want[annotations.SavedPriority] = usersAnnotation(pod)

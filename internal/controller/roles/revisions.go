@@ -26,11 +26,11 @@ type revision struct {
 }
 
 // newestRevisions returns the newest revision of each workload whose rollout can depend on the
-// active role. It reads the owners only if a workload has Pods of several revisions.
-func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (map[string]revision, error) {
+// active role. The revision of a stray Pod never counts.
+func (r owners) newestRevisions(ctx context.Context, pods, strays []*corev1.Pod) (map[string]revision, error) {
 	byWorkload := map[string][]*corev1.Pod{}
 	for _, pod := range pods {
-		if podview.Revision(pod) != "" && !podview.Finished(pod) {
+		if podview.Revision(pod) != "" && !podview.Finished(pod) && !slices.Contains(strays, pod) {
 			byWorkload[workloadOf(pod)] = append(byWorkload[workloadOf(pod)], pod)
 		}
 	}
@@ -42,16 +42,7 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 			continue
 		}
 
-		revisions := map[string]bool{}
-		for _, pod := range pods {
-			revisions[podview.Revision(pod)] = true
-		}
-
-		found := revision{name: podview.Revision(pods[0])}
-		var err error
-		if len(revisions) > 1 {
-			found, err = c.newest(ctx, pods[0].Namespace, pods)
-		}
+		found, err := r.newestOf(ctx, pods, len(strays) > 0)
 		if err != nil {
 			return nil, err
 		}
@@ -62,33 +53,41 @@ func (c *Controller) newestRevisions(ctx context.Context, pods []*corev1.Pod) (m
 	return newest, nil
 }
 
+// newestOf reads the owners of a workload's Pods only if a trial could end in favour of other Pods.
+func (r owners) newestOf(ctx context.Context, pods []*corev1.Pod, besideStrays bool) (revision, error) {
+	only := revision{name: podview.Revision(pods[0])}
+	several := slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return podview.Revision(pod) != only.name })
+	if !several && !besideStrays {
+		return only, nil
+	}
+	found, err := r.newest(ctx, pods[0].Namespace, pods)
+	if !several { // only the length of the trial was unknown
+		found.name = only.name
+	}
+	return found, err
+}
+
 // newest reads the newest revision from the owners of the Pods. The age of a Pod does not tell,
 // because Kubernetes may replace a Pod of an old revision during the rollout.
-func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (revision, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-
+func (r owners) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (revision, error) {
 	newest := revision{}
 	highest := int64(-1)
-	read := map[string]bool{}
 	for _, pod := range pods {
 		o := metav1.GetControllerOfNoCopy(pod)
-		if o == nil || read[o.Name] {
-			continue
-		}
-		read[o.Name] = true
-
 		key := types.NamespacedName{Namespace: namespace, Name: o.Name}
 		switch o.Kind {
 		case "StatefulSet":
-			return c.updateRevision(ctx, key)
+			return r.updateRevision(ctx, key)
 		case "DaemonSet":
-			return c.latestGeneration(ctx, key, pods)
+			return r.latestGeneration(ctx, key, pods)
 		}
 
-		set := &appsv1.ReplicaSet{}
-		if err := client.IgnoreNotFound(c.Live.Get(ctx, key, set)); err != nil {
-			return revision{}, fmt.Errorf("read ReplicaSet %s: %w", key, err)
+		set, err := r.replicaSet(ctx, key)
+		if err != nil {
+			return revision{}, err
+		}
+		if set == nil {
+			continue
 		}
 		if n := podview.RevisionNumber(set); n > highest {
 			newest = revision{o.Name, seconds(set.Spec.MinReadySeconds)}
@@ -98,9 +97,9 @@ func (c *Controller) newest(ctx context.Context, namespace string, pods []*corev
 	return newest, nil
 }
 
-func (c *Controller) updateRevision(ctx context.Context, key types.NamespacedName) (revision, error) {
+func (r owners) updateRevision(ctx context.Context, key types.NamespacedName) (revision, error) {
 	set := &appsv1.StatefulSet{}
-	if err := c.Live.Get(ctx, key, set); err != nil {
+	if err := r.live.Get(ctx, key, set); err != nil {
 		return revision{}, client.IgnoreNotFound(fmt.Errorf("read StatefulSet %s: %w", key, err))
 	}
 	return revision{set.Status.UpdateRevision, seconds(set.Spec.MinReadySeconds)}, nil
@@ -109,11 +108,11 @@ func (c *Controller) updateRevision(ctx context.Context, key types.NamespacedNam
 // latestGeneration returns the revision of the DaemonSet's Pod with the highest template
 // generation. That is the newest revision, because a DaemonSet creates Pods only from its present
 // template.
-func (c *Controller) latestGeneration(
+func (r owners) latestGeneration(
 	ctx context.Context, key types.NamespacedName, pods []*corev1.Pod,
 ) (revision, error) {
 	set := &appsv1.DaemonSet{}
-	if err := c.Live.Get(ctx, key, set); err != nil {
+	if err := r.live.Get(ctx, key, set); err != nil {
 		return revision{}, client.IgnoreNotFound(fmt.Errorf("read DaemonSet %s: %w", key, err))
 	}
 	generation := func(pod *corev1.Pod) int {

@@ -30,7 +30,7 @@ func TestTheNewestRevisionOfADaemonSetHasTheHighestGeneration(t *testing.T) {
 	}
 	// The Pods of an earlier release of podlease have no gate.
 	pods := cached(t, podNamed("a", of("old", "9")), podNamed("b", of("new", "10"), gated("")))
-	got, err := (&Controller{Live: daemonSetReader{}}).newestRevisions(t.Context(), pods)
+	got, err := owners{live: daemonSetReader{}}.newestRevisions(t.Context(), pods, nil)
 	if want := (revision{"new", 40 * time.Second}); err != nil || got["DaemonSet/orders"] != want {
 		t.Errorf("got %v and %v, want %v", got, err, want)
 	}

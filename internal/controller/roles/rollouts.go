@@ -18,7 +18,8 @@ type update struct {
 	revision
 	old     []candidate // without finished and deleted Pods
 	current []candidate
-	// fallbacks are the old Pods that get the role back after a failure.
+	strays  []candidate // of the whole lock, because a stray Pod does not name its former workload
+	// fallbacks are the old and stray Pods that get the role back after a failure.
 	fallbacks []candidate
 	// heldElsewhere is true if another workload, namespace or cluster holds the lock.
 	heldElsewhere bool
@@ -31,10 +32,11 @@ type update struct {
 }
 
 func (p *planner) updateOf(workload string, newest revision) update {
-	u := update{revision: newest}
+	u := update{revision: newest, strays: p.liveStrays()}
 	vacant := !slices.ContainsFunc(p.candidates, func(c candidate) bool { return c.active })
 	for _, c := range p.candidates {
 		switch {
+		case c.stray:
 		case c.workload != workload:
 			if c.active && c.alive {
 				u.heldElsewhere = true
@@ -57,9 +59,12 @@ func (p *planner) updateOf(workload string, newest revision) update {
 		u.secondTrials = 1
 	}
 
-	u.fallbacks = filter(u.old, func(c candidate) bool { return c.trusted() && c.contends() && !c.app.running.IsZero() })
+	u.fallbacks = slices.Concat(filter(u.old, candidate.canFallBack), filter(u.strays, p.isFallback))
 	return u
 }
+
+// predecessors returns the Pods from which the newest revision takes over.
+func (u update) predecessors() []candidate { return slices.Concat(u.old, u.strays) }
 
 // planUpdate moves the role to the new revision if the rollout waits for it. That is so if only the
 // active Pod is Ready, or if the new revision has not had its trial yet.
@@ -86,12 +91,13 @@ func (p *planner) planUpdate(u update) {
 	}
 
 	switch target := p.target(u, state); {
-	case len(u.old) == 0:
+	case len(u.predecessors()) == 0:
 	case state == trialFailed:
 		p.lowerAll(u.current, ofFailedRevision)
 		p.handBack(u)
 		p.planSecondTrial(u)
 	case target != nil:
+		p.targets = append(p.targets, target.UID)
 		p.lowerAll(u.old, ofOldRevision)
 		if state == trialPending {
 			p.lowerAll(u.current, awaitsTrial)
@@ -105,7 +111,7 @@ func (p *planner) planUpdate(u update) {
 		}
 	}
 
-	if len(u.fallbacks) > 0 {
+	if len(u.fallbacks) > 0 || len(u.strays) > 0 {
 		untrusted := filter(u.old, func(c candidate) bool { return !c.trusted() })
 		p.lowerAll(untrusted, ofFailedRevision)
 	}
@@ -119,7 +125,7 @@ func (p *planner) recordTrial(u update, state revisionState) {
 			if state.proven() {
 				r.RepeatAt = time.Time{}
 			}
-			if u.secondTrials > 0 && len(u.old) > 0 {
+			if u.secondTrials > 0 && len(u.predecessors()) > 0 {
 				r.Repeated = u.name
 			}
 		})
@@ -193,7 +199,9 @@ func (p *planner) target(u update, state revisionState) (first *candidate) {
 	return first
 }
 
-// hasOldRival reports whether an old standby can take over in place of a new Pod.
+// hasOldRival reports whether an old or stray standby can take over in place of a new Pod.
 func (u update) hasOldRival(c candidate) bool {
-	return slices.ContainsFunc(u.old, func(old candidate) bool { return !u.waitsFor(c, old) && old.canTakeOver() })
+	return slices.ContainsFunc(u.predecessors(), func(old candidate) bool {
+		return !u.waitsFor(c, old) && old.canTakeOver()
+	})
 }

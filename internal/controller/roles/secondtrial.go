@@ -23,7 +23,9 @@ func (u update) earnsSecondTrial(c candidate, f failure) bool {
 	return f.reason == commandFailed && undecided && !wasReady && u.mayRepeat()
 }
 
-func (u update) mayRepeat() bool { return len(u.old) > 0 && u.secondTrials == 0 && !u.outOfRepeats() }
+func (u update) mayRepeat() bool {
+	return len(u.predecessors()) > 0 && u.secondTrials == 0 && !u.outOfRepeats()
+}
 
 // planSecondTrial excuses the exits of a failed revision when its second trial is due. The revision
 // then counts as not tried.
@@ -35,7 +37,8 @@ func (p *planner) planSecondTrial(u update) {
 
 	chosen := u.current[n]
 	_, labelled := u.oldHolder()
-	if oldWorks := labelled || u.unlabelled[chosen.UID] != ""; !oldWorks {
+	strayWorks := slices.ContainsFunc(u.strays, chosen.mayWaitFor)
+	if oldWorks := labelled || strayWorks || u.unlabelled[chosen.UID] != ""; !oldWorks {
 		return
 	}
 

@@ -1,0 +1,184 @@
+package roles
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// modelOwners is the model's API server for the owners of Pods.
+type modelOwners struct {
+	client.Reader
+	c *cluster
+}
+
+func (m modelOwners) Get(_ context.Context, key client.ObjectKey, object client.Object, _ ...client.GetOption) error {
+	minReady := int32(m.c.minReady / time.Second)
+	switch set := object.(type) {
+	case *appsv1.StatefulSet:
+		set.Spec.MinReadySeconds = minReady
+		set.Status.UpdateRevision = m.c.revisionName(m.c.newest)
+	case *appsv1.DaemonSet:
+		set.Spec.MinReadySeconds = minReady
+	case *appsv1.ReplicaSet:
+		set.Spec.MinReadySeconds = minReady
+		number := strings.TrimPrefix(key.Name, "orders-r")
+		set.OwnerReferences = []metav1.OwnerReference{{Kind: "Deployment", Name: "orders", Controller: new(true)}}
+		if slices.Contains(m.c.orphaned, key.Name) {
+			set.OwnerReferences = nil
+			number += "00" // the next Deployment counts from 1 again
+		}
+		set.Annotations = map[string]string{"deployment.kubernetes.io/revision": number}
+	}
+	return nil
+}
+
+// relabel takes a Pod out of its workload.
+func (c *cluster) relabel(p *modelPod) {
+	p.OwnerReferences = nil
+	c.leftBehind = append(c.leftBehind, p)
+	c.pods = c.that(func(other *modelPod) bool { return other != p })
+	c.changed = true
+}
+
+// changeSelector replaces the workload, as with kubectl delete --cascade=orphan.
+func (c *cluster) changeSelector() {
+	for _, p := range c.pods {
+		owners := p.OwnerReferences
+		c.relabel(p)
+		if c.kind == "ReplicaSet" {
+			p.OwnerReferences = owners
+			c.orphaned = append(c.orphaned, owners[0].Name)
+		}
+	}
+}
+
+// withStrays returns a cluster that has stray Pods of its first revision, and gets its update now.
+func withStrays(t *testing.T, s scenario) *cluster {
+	t.Helper()
+	c := installed(t, s, true)
+	if c.random.IntN(2) == 0 {
+		c.changeSelector()
+		return c
+	}
+	c.newest--
+	c.relabel(oneOf(c.random, c.holder, c.holder, c.pods[0]))
+	c.run(oneOf(c.random, 0, 20*time.Second, 5*time.Minute), never)
+	c.newest++
+	return c
+}
+
+// keepsWorking lets the cluster settle, and reports whether one Pod of a revision then works for two minutes.
+func (c *cluster) keepsWorking(revision int) bool {
+	c.run(10*time.Minute, never)
+	p := c.holder
+	return p != nil && p.revision == revision && !c.run(2*time.Minute, func() bool { return !c.answers(p) })
+}
+
+// The rules of docs/internals/controller.md#stray-pods.
+func TestAGoodReleaseReplacesStrayPods(t *testing.T) {
+	t.Parallel()
+	var ran, arrived, crashed, keptOut int
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			ran++
+			s := newScenario(seed)
+			s.release = app{listensAfter: s.release.listensAfter}
+			c := withStrays(t, s)
+			if arrived++; !c.keepsWorking(2) || !c.rolledOut() {
+				t.Fatalf("the good release does not work: %+v", s)
+			}
+
+			strayHolds := func() bool { return slices.Contains(c.leftBehind, c.holder) }
+			c.end(c.holder, c.holder.containers[0], 1)
+			if s.replicas > 1 {
+				if crashed++; c.run(time.Minute, strayHolds) {
+					t.Fatalf("a stray Pod wins against an owned standby: %+v", s)
+				}
+			}
+			if !c.keepsWorking(2) {
+				t.Fatalf("the good release does not work after a crash: %+v", s)
+			}
+
+			c.release = oneOf(c.random, app{exits: true, code: 1}, app{neverListens: true})
+			c.newest++
+			strayHeld := c.run(5*time.Minute, strayHolds)
+			// A strategy may delete all good Pods first, and only a probe finds an app that never listens.
+			keepsOldPod := s.unavailable < s.replicas && (s.kind != "StatefulSet" || s.replicas > 1)
+			if keepsOldPod && (c.release.exits || s.probes[0].readiness) {
+				if keptOut++; strayHeld || !c.keepsWorking(2) {
+					t.Errorf("a broken release replaces the good one (a stray Pod was active: %v): %+v", strayHeld, s)
+				}
+			}
+		})
+	}
+	expectReached(t, ran, arrived, crashed, keptOut)
+}
+
+func TestABrokenReleaseReplacesNoStrayPod(t *testing.T) {
+	t.Parallel()
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			s := newScenario(seed)
+			s.probes[0].readiness = true
+			s.release = oneOf(s.random, app{exits: true, code: 1}, app{neverListens: true})
+			c := withStrays(t, s)
+			if !c.keepsWorking(1) || c.rolledOut() {
+				t.Errorf("the first revision does not work, or the rollout completes: %+v", s)
+			}
+			if failures, _ := c.events(); len(failures) == 0 {
+				t.Errorf("the release has failed no trial: %+v", s)
+			}
+		})
+	}
+}
+
+func TestRestoredOwnersMoveNoRole(t *testing.T) {
+	t.Parallel()
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			c := installed(t, newScenario(seed), true)
+			c.newest--
+			holder, since := c.holder, c.holder.commandSince
+			for _, owners := range [][]metav1.OwnerReference{nil, holder.OwnerReferences} {
+				for _, n := range c.random.Perm(len(c.pods)) {
+					c.pods[n].OwnerReferences = owners
+					c.changed = true
+					c.run(seconds(c.random.Int32N(15)), never)
+				}
+				c.run(5*time.Minute, never)
+			}
+			lowered := c.that(func(p *modelPod) bool { return p.priority() < 0 })
+			if !holder.commandSince.Equal(since) || !c.rolledOut() || len(lowered) > 0 {
+				t.Errorf("the role has moved, or a Pod stays unready or lowered: %+v", c.scenario)
+			}
+		})
+	}
+}
+
+func TestStrayPodsAllowTheSecondTrial(t *testing.T) {
+	c := surging(t, probeSet{readiness: true}, app{})
+	c.changeSelector()
+	c.release.needs = c.now.Add(time.Minute)
+	if !c.keepsWorking(2) {
+		t.Error("the release does not work after the database has come")
+	}
+}
+
+func TestAStrayHolderThatCannotWriteHandsOver(t *testing.T) {
+	c := surging(t, probeSet{readiness: true}, app{})
+	c.endTerm(0)
+	c.replaceAccount()
+	c.changeSelector()
+	c.holder = c.leftBehind[0]
+	if !c.keepsWorking(2) {
+		t.Error("the release does not work")
+	}
+}
