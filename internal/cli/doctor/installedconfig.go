@@ -26,6 +26,8 @@ type installedConfig struct {
 		Nodes     []string `json:"nodes"`
 		SameAs    []string `json:"sameAs"`
 		KeyPrefix string   `json:"keyPrefix"`
+		// ACLSecretName is set if the chart deploys the nodes.
+		ACLSecretName string `json:"aclSecretName"`
 	} `json:"quorums"`
 }
 

@@ -32,6 +32,7 @@ const (
 	sidecarDoesNotRun       problem = "sidecar-does-not-run"
 	sidecarMissing          problem = "sidecar-missing"
 	standbysShareMachine    problem = "standbys-share-machine"
+	strayPods               problem = "stray-pods"
 	versionsDiffer          problem = "versions-differ"
 	webhookCallFailed       problem = "webhook-call-failed"
 	webhookMissing          problem = "webhook-missing"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,27 @@ func createRedisPods(ctx context.Context, namespace string, ports ...int32) {
 		}, metav1.CreateOptions{})
 		Expect(err).NotTo(HaveOccurred())
 	}
+}
+
+// installQuorum creates a controller whose configuration has the Pods of createRedisPods, and a user's own server.
+func installQuorum(ctx context.Context, namespace string) {
+	GinkgoHelper()
+	config := strings.ReplaceAll(`quorums:
+  own: {nodes: ["own-0.own.NS.svc:6379"]}
+  default:
+    aclSecretName: redis-acl
+    nodes: ["redis-0.redis.NS.svc:6379", "redis-1.redis.NS.svc:6379", "rediss://redis-2.redis.NS.svc:6380"]
+`, "NS", namespace)
+	Expect(admin.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: "config"}, Data: map[string]string{"config.yaml": config},
+	}, metav1.CreateOptions{})).Error().NotTo(HaveOccurred())
+	pod{namespace, "controller", "controller", "", nil, func(p *corev1.Pod) {
+		p.Labels = map[string]string{"app.kubernetes.io/name": "podlease", "app.kubernetes.io/component": "controller"}
+		p.Annotations = nil
+		p.Spec.Volumes = []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{
+			ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "config"}},
+		}}}
+	}}.create(ctx)
 }
 
 var _ = Describe("podlease doctor, with the chart's Redis Pods,", func() {
@@ -73,6 +95,36 @@ var _ = Describe("podlease doctor, with the chart's Redis Pods,", func() {
 		Entry("while both ports are open", []int32{6379, 6380},
 			`^fit.*: plain-2/a, plain-2/b, plain-2/d, plain-2/e$`, SpecTimeout(timeout)),
 		Entry("unless TLS is off", []int32{6379}, `^$`, SpecTimeout(timeout)),
+	)
+
+	DescribeTable("counts them", func(ctx SpecContext, pods, replicas int, nextRevision, want string) {
+		ns := newNamespace(ctx, fmt.Sprintf("count-%d-%d-%s", pods, replicas, nextRevision))
+		installQuorum(ctx, ns)
+		createRedisPods(ctx, ns, 6379)
+		for n := pods; n < 3; n++ {
+			Expect(admin.CoreV1().Pods(ns).Delete(ctx, fmt.Sprint("redis-", n), metav1.DeleteOptions{})).To(Succeed())
+		}
+		if replicas > 0 {
+			sets := admin.AppsV1().StatefulSets(ns)
+			template := ordersTemplate()
+			template.Annotations = nil
+			set, err := sets.Create(ctx, &appsv1.StatefulSet{
+				ObjectMeta: metav1.ObjectMeta{Name: "redis"},
+				Spec:       appsv1.StatefulSetSpec{Replicas: new(int32(replicas)), Selector: ordersSelector, Template: template},
+			}, metav1.CreateOptions{})
+			Expect(err).NotTo(HaveOccurred())
+			set.Status = appsv1.StatefulSetStatus{CurrentRevision: "a", UpdateRevision: nextRevision}
+			Expect(sets.UpdateStatus(ctx, set, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
+		}
+
+		found := diagnose(podlease(ctx, "doctor", "-o=json")).of("redis-node-down")
+		Expect(found.Verdict + found.Found).To(MatchRegexp(want))
+	},
+		Entry("and accepts three", 3, 3, "a", `^$`, SpecTimeout(timeout)),
+		Entry("and warns if all are gone", 0, 0, "a", `^warning.*lacks 3 of its 3 Redis Pods`, SpecTimeout(timeout)),
+		Entry("and warns if one is not created", 2, 3, "a", `^warning.*: redis-2$`, SpecTimeout(timeout)),
+		Entry("and accepts that an update replaces one", 2, 3, "b", `^$`, SpecTimeout(timeout)),
+		Entry("and warns if an update is scaled down", 2, 2, "b", `^warning.*: redis-2$`, SpecTimeout(timeout)),
 	)
 
 	It("notes a zone with the majority, and keeps its exit code", func(ctx SpecContext) {
