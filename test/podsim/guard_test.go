@@ -105,7 +105,7 @@ func (g *guardProcess) do(e guard.Effect) {
 			g.start = guard.Start{}
 			g.call(e, guard.Done, func(ctx context.Context) error { return g.client.Ended(ctx, e.Report) })
 		})
-	case guard.Exit:
+	case guard.Exit, guard.EndContainer:
 		g.act("exit", g.end)
 	case guard.Record: // no scene has scheduled work
 	}

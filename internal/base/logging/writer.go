@@ -77,7 +77,10 @@ func (w *Writer) Dropped() uint64 {
 }
 
 // Flush waits until the output has all queued lines, for a second at most.
-func (w *Writer) Flush() {
+func (w *Writer) Flush() { w.FlushWithin(flushTimeout) }
+
+// FlushWithin is Flush with another limit.
+func (w *Writer) FlushWithin(limit time.Duration) {
 	w.mu.Lock()
 	drained := w.drained
 	w.mu.Unlock()
@@ -86,7 +89,7 @@ func (w *Writer) Flush() {
 	}
 	select {
 	case <-drained:
-	case <-time.After(flushTimeout):
+	case <-time.After(limit):
 	}
 }
 

@@ -56,12 +56,14 @@ func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 	if err != nil {
 		return exit.Code(report(err))
 	}
-	code := report(o.runGuard(ctx, command, open, log))
+	code := report(o.runGuard(ctx, command, open, log, stderr))
 	command.PassOnInterrupt(code)
 	return exit.Code(code)
 }
 
-func (o *Options) runGuard(ctx context.Context, command guard.Command, open Opener, log logr.Logger) error {
+func (o *Options) runGuard(
+	ctx context.Context, command guard.Command, open Opener, log logr.Logger, stderr *logging.Writer,
+) error {
 	ctx = context.WithoutCancel(ctx) // the guard handles signals itself
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, keeper.ForwardedSignals()...)
@@ -85,6 +87,10 @@ func (o *Options) runGuard(ctx context.Context, command guard.Command, open Open
 			Wait: o.wait, ExitOnLoss: o.onLoss == onLossExit, Log: log,
 		},
 		Leadership: leadership, Command: command, Signals: signals, Clock: boottime.Now, Alarm: alarm,
+		EndContainer: func(code int, logFor time.Duration) {
+			stderr.FlushWithin(logFor)
+			syscall.Exit(code)
+		},
 	})
 	if err != nil {
 		return err

@@ -15,14 +15,15 @@ type EventKind uint8
 
 // The events.
 const (
-	Tick      EventKind = iota // time passed
-	Replied                    // Event.Reply
-	Signalled                  // the guard has got Event.Signal
-	Broken                     // there can be no more replies, because of Event.Err
-	Exited                     // the command's own process has exited; Event.Result
-	Gone                       // all its processes have exited; Event.Result, or Event.Err if it has not started
-	Idle                       // the answer to DelayConnections: the forwarder has no connection to the command
-	Done                       // the answer to Record or End; Event.Err
+	Tick        EventKind = iota // time passed
+	Replied                      // Event.Reply
+	Signalled                    // the guard has got Event.Signal
+	Broken                       // there can be no more replies, because of Event.Err
+	Exited                       // the command's own process has exited; Event.Result
+	Gone                         // all its processes have exited; Event.Result, or Event.Err if it has not started
+	KillRefused                  // a process still works, because the kernel refuses SIGKILL with Event.Err; Event.Result
+	Idle                         // the answer to DelayConnections: the forwarder has no connection to the command
+	Done                         // the answer to Record or End; Event.Err
 )
 
 // Event is one thing that happened. Only the fields that its kind names are set.
@@ -57,6 +58,7 @@ const (
 	Record                             // record the run of scheduled work, within Effect.Limit
 	End                                // send Effect.Report to the candidate, within Effect.Limit
 	Exit                               // exit with Effect.Code, or because of Effect.Err
+	EndContainer                       // exit with Effect.Code within Effect.Limit, and report nothing
 )
 
 // Effect is one thing to do. Only the fields of its kind are set.

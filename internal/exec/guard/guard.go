@@ -25,14 +25,17 @@ type Command interface {
 type ProcessTree interface {
 	// Order sends an order to the keeper, which enforces its schedule even if the guard is frozen.
 	Order(o stopping.Order)
-	// Kill sends SIGKILL to all processes. It returns an error if it may not kill one of them.
-	Kill() error
+	// Kill sends SIGKILL to all processes. It reports whether the kernel has accepted that.
+	Kill() (accepted bool)
+	// Refused returns a channel that gets the error when the kernel refuses SIGKILL for a process
+	// that can still work.
+	Refused() <-chan error
 	// Main returns a channel that is closed when the command's own process has exited.
 	Main() <-chan struct{}
 	// Gone returns a channel that is closed when all processes have exited.
 	Gone() <-chan struct{}
-	// Result returns an error, such as ErrTooLate, if the command has not started. Call it after
-	// Main or Gone is closed.
+	// Result returns an error, such as ErrTooLate, if the command has not started. While the command's
+	// own process runs, the exit code is that of SIGKILL.
 	Result() (Result, error)
 }
 
@@ -55,6 +58,10 @@ type Config struct {
 	// Clock is a monotonic clock that continues while the machine is suspended.
 	Clock func() time.Duration
 	Alarm Alarm
+	// EndContainer ends this process with an exit code, and waits at most for logFor to write the log.
+	// It must not return or clean up: the candidate would take that as proof that the command has
+	// stopped. Only a guard with Settings.Init calls it.
+	EndContainer func(code int, logFor time.Duration)
 }
 
 // driver connects a StateMachine to the outside. Nothing in its loop blocks.
@@ -64,10 +71,10 @@ type driver struct {
 	events chan Event // from the tasks
 	tasks  sync.WaitGroup
 
-	processes     ProcessTree
-	main, gone    <-chan struct{} // of processes; nil after their event
-	loggedKill    bool            // the log says that the guard kills these processes
-	loggedRefusal bool            // the log says that the guard may not kill them
+	processes  ProcessTree
+	main, gone <-chan struct{} // of processes; nil after their event
+	refused    <-chan error    // the same
+	loggedKill bool            // the log says that the guard kills these processes
 }
 
 // Run waits until the candidate is active, runs the command until it exits or the term ends, and
@@ -116,8 +123,13 @@ func (d *driver) next(done *<-chan struct{}) Event {
 	case <-d.gone:
 		d.main = nil
 		d.gone = nil
+		d.refused = nil
 		result, err := d.processes.Result()
 		return Event{Kind: Gone, Result: result, Err: err}
+	case err := <-d.refused:
+		d.refused = nil
+		result, _ := d.processes.Result()
+		return Event{Kind: KillRefused, Result: result, Err: err}
 	case received := <-d.Signals:
 		sig, _ := received.(syscall.Signal)
 		return Event{Kind: Signalled, Signal: sig}
@@ -164,6 +176,8 @@ func (d *driver) do(ctx context.Context, e Effect) {
 		d.call(ctx, e, Done, d.Leadership.RecordRun)
 	case End:
 		d.call(ctx, e, Done, func(ctx context.Context) error { return d.Leadership.Ended(ctx, e.Report) })
+	case EndContainer:
+		d.EndContainer(e.Code, e.Limit)
 	case Exit: // Run returns
 	}
 }
@@ -189,16 +203,12 @@ func (d *driver) launch(ctx context.Context, e Effect) {
 	d.processes = processes
 	d.main = processes.Main()
 	d.gone = processes.Gone()
+	d.refused = processes.Refused()
 	d.loggedKill = false
-	d.loggedRefusal = false
 }
 
 func (d *driver) kill() {
-	switch err := d.processes.Kill(); {
-	case err != nil && !d.loggedRefusal:
-		d.loggedRefusal = true
-		d.Log.Error(err, "podlease exec may not kill the command: it keeps running")
-	case !d.loggedKill:
+	if accepted := d.processes.Kill(); accepted && !d.loggedKill {
 		logging.Warn(d.Log, "killing the command's processes")
 	}
 	d.loggedKill = true

@@ -49,6 +49,7 @@ type fixture struct {
 
 	recorded    int   // the calls of RecordRun
 	notRecorded error // their result
+	recordHangs bool
 	started     []*fakeCommand
 	got         map[*fakeCommand][]signal
 
@@ -169,7 +170,10 @@ func (s *fixture) Begin(start guard.Start) { s.starts <- start }
 func (*fixture) Contact() guard.Contact { return guard.Contact{} }
 
 // RecordRun implements guard.Leadership.
-func (s *fixture) RecordRun(context.Context) error {
+func (s *fixture) RecordRun(ctx context.Context) error {
+	if s.recordHangs {
+		<-ctx.Done()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.recorded++
@@ -201,6 +205,7 @@ func (s *fixture) commands() []*fakeCommand {
 func (s *fixture) Start(env []string, first stopping.Order, _ guard.Contact) (guard.ProcessTree, error) {
 	f := &fakeCommand{
 		fixture: s, env: env, main: make(chan struct{}), gone: make(chan struct{}), events: make(chan stopping.Event, 8),
+		refused: make(chan error, 1),
 	}
 	if err := s.start(f); err != nil {
 		return nil, err
@@ -291,6 +296,8 @@ type fakeCommand struct {
 	*fixture
 	env         []string
 	endsOnTERM  bool // ends on SIGTERM
+	unkillable  bool
+	refused     chan error
 	main, gone  chan struct{}
 	code        int
 	interrupted bool // the keeper has stopped it
@@ -348,9 +355,17 @@ func (f *fakeCommand) signal(sig syscall.Signal) {
 func (f *fakeCommand) Main() <-chan struct{} { return f.main }
 func (f *fakeCommand) Gone() <-chan struct{} { return f.gone }
 
-func (f *fakeCommand) Kill() error {
+func (f *fakeCommand) Refused() <-chan error { return f.refused }
+
+func (f *fakeCommand) Kill() bool {
+	if f.unkillable {
+		if len(f.refused) == 0 {
+			f.refused <- syscall.EPERM
+		}
+		return false
+	}
 	f.signal(syscall.SIGKILL)
-	return nil
+	return true
 }
 
 func (f *fakeCommand) Result() (guard.Result, error) {

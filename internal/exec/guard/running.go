@@ -69,6 +69,9 @@ func (m *StateMachine) stepRunning(e Event) {
 	case Gone:
 		m.commandGone(e.Result, e.Err)
 		return
+	case KillRefused:
+		m.killRefused(e.Result, e.Err)
+		return
 	case Exited:
 		m.commandExited(e.Result)
 	case Replied:

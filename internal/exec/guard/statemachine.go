@@ -26,8 +26,7 @@ const (
 type Settings struct {
 	// StopSignal ends a term. The default is SIGTERM.
 	StopSignal syscall.Signal
-	// Init says that the guard is the first process of a container. SIGHUP then means a reload, and
-	// does not end a wait.
+	// Init says that the guard is the first process of a container, so its exit kills all others.
 	Init bool
 	// InPod says that a signal to exit comes from the kubelet. A scheduled run that it interrupts has
 	// not succeeded, whatever the command's exit code.
@@ -45,11 +44,12 @@ type Settings struct {
 type phase uint8
 
 const (
-	waiting   phase = iota // the guard waits until the candidate is active
-	asking                 // it asks for the first permit of a start
-	running                // the command runs, until all its processes are gone
-	recording              // the guard records that a run of scheduled work has succeeded
-	reporting              // it reports the end of a start to the candidate
+	waiting    phase = iota // the guard waits until the candidate is active
+	asking                  // it asks for the first permit of a start
+	running                 // the command runs, until all its processes are gone
+	recording               // the guard records that a run of scheduled work has succeeded
+	reporting               // it reports the end of a start to the candidate
+	abandoning              // it records a run whose processes it may not kill, and then ends its container
 	exited
 )
 
@@ -98,6 +98,8 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 		m.stepRunning(e)
 	case recording, reporting:
 		m.stepEnding(e)
+	case abandoning:
+		m.stepAbandoning(e)
 	case exited:
 	}
 	return m.effects
@@ -110,6 +112,8 @@ func (m *StateMachine) Wake() time.Duration {
 		return m.giveUpAt()
 	case running:
 		return m.nextCheck()
+	case abandoning:
+		return m.recordBy()
 	default:
 		return timing.Never
 	}
@@ -148,7 +152,7 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case interrupted: // only a holder can record a run (rule 21)
 		m.report(Finished, exitAfterRecord(errLostBefore))
-	case m.InPod && m.exits.askedWhileRunning():
+	case m.kubeletInterruptedRun():
 		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
 		m.report(Finished, &Effect{Kind: Exit})
 	default:
@@ -157,7 +161,15 @@ func (m *StateMachine) commandGone(result Result, err error) {
 	}
 }
 
+// kubeletInterruptedRun reports whether a scheduled run was asked to exit. It has then not succeeded,
+// whatever its exit code.
+func (m *StateMachine) kubeletInterruptedRun() bool {
+	return m.command.runID != "" && m.InPod && m.exits.askedWhileRunning()
+}
+
 var errLostBefore = errors.New("the lease was lost while the command ran")
+
+const mayRunAgain = "the command has succeeded, but it may run again"
 
 // exitAfterRecord returns the guard's exit after a successful run. err says why the run is not
 // recorded. The exit code then shows that another candidate may repeat the run.
@@ -165,7 +177,7 @@ func exitAfterRecord(err error) *Effect {
 	if err == nil {
 		return &Effect{Kind: Exit}
 	}
-	text := "the command has succeeded, but it may run again: " + err.Error()
+	text := mayRunAgain + ": " + err.Error()
 	return &Effect{Kind: Exit, Err: &exit.Error{Code: exit.NotRecorded, Text: text}}
 }
 

@@ -3,11 +3,12 @@ package keeper
 import (
 	"os"
 	"os/exec"
-	"strconv"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/base/processes"
 )
 
 // bystander finds out whether a supervisor has signalled all processes, as systemd does: then the
@@ -61,11 +62,7 @@ func newBystander() bystander {
 
 // got reports whether the bystander has got the signal.
 func (b *bystander) got(sig syscall.Signal) bool {
-	if b.pid == 0 {
-		return false
-	}
-	pending, _ := strconv.ParseUint(statusField(b.pid, "ShdPnd"), 16, 64)
-	return pending&(1<<(sig-1)) != 0
+	return b.pid != 0 && processes.Pending(b.pid, sig)
 }
 
 func (b *bystander) end() {

@@ -12,6 +12,7 @@ import (
 	"github.com/go-logr/logr"
 	"golang.org/x/sys/unix"
 
+	"github.com/podlease/podlease/internal/base/processes"
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
 )
@@ -68,9 +69,9 @@ func (c *Command) Start(env []string, first stopping.Order, contact guard.Contac
 	t := &tree{
 		command: c, lastOrder: first, foreign: map[int]bool{}, wantsTerminal: interactive(),
 		main: make(chan struct{}), gone: make(chan struct{}), marker: newMarker(),
-		sent: map[syscall.Signal]time.Time{},
+		sent: map[syscall.Signal]time.Time{}, refused: make(chan error, 1),
 	}
-	for _, pid := range descendants(os.Getpid(), nil) {
+	for _, pid := range processes.Descendants(os.Getpid(), nil) {
 		t.foreign[pid] = true
 	}
 	if err := c.startKeeper(t, env, contact); err != nil {
@@ -80,6 +81,7 @@ func (c *Command) Start(env []string, first stopping.Order, contact guard.Contac
 	}
 	c.current = t
 	go t.follow()
+	go t.watchRights(t.keeperPID)
 	return t, nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/base/processes"
 )
 
 // Under a CPU limit, the guard and the keeper wait for their turn among all busy threads of the
@@ -61,7 +63,10 @@ func hasQuota(root fs.FS, mount, group, file string) bool {
 
 // setSlices sets the time slice of all threads of this process. New threads and children inherit it.
 func setSlices(slice time.Duration) {
-	for _, thread := range numbersIn("/proc/self/task") {
+	if !processes.Visible() {
+		return
+	}
+	for _, thread := range processes.Threads(os.Getpid()) {
 		if attr, err := unix.SchedGetAttr(thread, 0); err == nil && attr.Policy == unix.SCHED_NORMAL {
 			attr.Runtime = uint64(slice.Nanoseconds())
 			_ = unix.SchedSetAttr(thread, attr, 0) // a sandbox may refuse it
@@ -72,14 +77,14 @@ func setSlices(slice time.Duration) {
 // lowerPriority lets the keeper run before the command's threads. One call changes all threads of a
 // group, and it comes before the search for children, which takes a while for each thread.
 func (k *keeper) lowerPriority() {
-	own := []int{groupOf(os.Getpid()), groupOf(os.Getppid())}
+	own := []int{processes.GroupOf(os.Getpid()), processes.GroupOf(os.Getppid())}
 	lower := func(pid int) {
-		if group := groupOf(pid); group > 0 && !slices.Contains(own, group) {
-			_ = unix.Setpriority(unix.PRIO_PGRP, group, lowestPriority) // refused for another user's process
+		if group := processes.GroupOf(pid); group > 0 && !slices.Contains(own, group) {
+			_ = processes.RetryAsOwner(pid, func() error { return unix.Setpriority(unix.PRIO_PGRP, group, lowestPriority) })
 		}
 	}
 	if !k.status.Exited {
 		lower(int(k.status.PID))
 	}
-	visitDescendants(os.Getpid(), nil, lower)
+	processes.VisitDescendants(os.Getpid(), nil, lower)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/podlease/podlease/internal/base/processes"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/exec/stopping"
 )
@@ -94,7 +95,7 @@ func (j *job) passOn(t *tree) {
 	}
 	for _, sig := range j.unsent {
 		if !t.status.Exited {
-			_ = syscall.Kill(t.group(), sig)
+			_ = processes.Signal(t.group(), sig)
 		}
 	}
 	j.unsent = nil
@@ -131,7 +132,7 @@ func (j *job) commandStopped(t *tree, sig syscall.Signal) {
 func (j *job) check(t *tree) {
 	j.passOn(t)
 	childStopped := func(pid int) bool {
-		return pid != t.group() && groupOf(pid) == t.group() && strings.HasPrefix(statusField(pid, "State"), "T")
+		return pid != t.group() && processes.GroupOf(pid) == t.group() && strings.HasPrefix(processes.Status(pid, "State"), "T")
 	}
 	childWaits := func() bool { return j.guardHasTerminal() && slices.ContainsFunc(t.processes(), childStopped) }
 	if t.suspended || childWaits() {

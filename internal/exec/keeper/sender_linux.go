@@ -3,10 +3,11 @@ package keeper
 import (
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/podlease/podlease/internal/base/processes"
 )
 
 // A process that has taken a signal may need a moment to stop.
@@ -28,17 +29,16 @@ func (j *job) fromTerminal(sig syscall.Signal) bool {
 	case !asksForTerminal(sig):
 		return j.guardHasTerminal()
 	}
-	return !procUsable() || groupStops(sig)
+	return !processes.Visible() || groupStops(sig)
 }
 
 // groupStops reports whether another process of the guard's group is stopped, or is about to be.
 func groupStops(sig syscall.Signal) bool {
-	others := slices.DeleteFunc(numbersIn("/proc"), func(pid int) bool {
-		return pid == os.Getpid() || groupOf(pid) != syscall.Getpgrp()
+	others := slices.DeleteFunc(processes.All(), func(pid int) bool {
+		return pid == os.Getpid() || processes.GroupOf(pid) != syscall.Getpgrp()
 	})
 	stops := func(pid int) bool {
-		pending, _ := strconv.ParseUint(statusField(pid, "ShdPnd"), 16, 64)
-		return pending&(1<<(sig-1)) != 0 || strings.HasPrefix(statusField(pid, "State"), "T")
+		return processes.Pending(pid, sig) || strings.HasPrefix(processes.Status(pid, "State"), "T")
 	}
 	for i := 0; i < stopChecks && len(others) > 0; i++ {
 		if slices.ContainsFunc(others, stops) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/base/processes"
 	"github.com/podlease/podlease/internal/exec/stopping"
 	"github.com/podlease/podlease/internal/lease/timing"
 )
@@ -62,18 +63,18 @@ func (k *keeper) signal(sig syscall.Signal) {
 	case k.status.Exited:
 		k.signalGroupAndOthers(sig, sig)
 	case !k.ToGroup:
-		_ = syscall.Kill(int(k.status.PID), sig)
+		_ = processes.Signal(int(k.status.PID), sig)
 	case sig == syscall.SIGTERM:
 		k.sigtermSent = true
 		k.withoutTERM = k.signalGroup(sig)
 	default:
-		_ = syscall.Kill(-int(k.status.PID), sig)
+		k.signalGroup(sig)
 	}
 }
 
 func (k *keeper) signalGroupAndOthers(toGroup, toOthers syscall.Signal) {
 	for _, pid := range k.signalGroup(toGroup) {
-		_ = syscall.Kill(pid, toOthers)
+		_ = processes.Signal(pid, toOthers)
 	}
 }
 
@@ -81,7 +82,8 @@ func (k *keeper) signalGroupAndOthers(toGroup, toOthers syscall.Signal) {
 // for each thread, and a busy command leaves the keeper little CPU time.
 func (k *keeper) killAll() {
 	if !k.status.Exited {
-		_ = syscall.Kill(-int(k.status.PID), syscall.SIGKILL)
+		first := int(k.status.PID)
+		processes.SignalGroup(first, []int{first}, syscall.SIGKILL)
 	}
 	k.bystander.end()
 	k.signalGroupAndOthers(syscall.SIGKILL, syscall.SIGKILL)
@@ -89,7 +91,7 @@ func (k *keeper) killAll() {
 
 // processes returns the processes of the command.
 func (k *keeper) processes() []int {
-	return descendants(os.Getpid(), map[int]bool{k.bystander.pid: true})
+	return processes.Descendants(os.Getpid(), map[int]bool{k.bystander.pid: true})
 }
 
 // signalGroup signals the command's group, and returns the processes of other groups. It lists them
@@ -97,11 +99,11 @@ func (k *keeper) processes() []int {
 func (k *keeper) signalGroup(sig syscall.Signal) (others []int) {
 	group := int(k.status.PID)
 	all := k.processes()
-	others = slices.DeleteFunc(all, func(pid int) bool { return groupOf(pid) == group })
+	others = slices.DeleteFunc(slices.Clone(all), func(pid int) bool { return processes.GroupOf(pid) == group })
 	groupHasProcesses := !k.status.Exited || len(others) < len(all)
 	// The kernel may give the number of an empty group to another process. Without /proc, the list proves nothing.
-	if groupHasProcesses || !procUsable() {
-		_ = syscall.Kill(-group, sig)
+	if groupHasProcesses || !processes.Visible() {
+		processes.SignalGroup(group, all, sig)
 	}
 	return others
 }
@@ -123,7 +125,7 @@ func (k *keeper) signalRest() {
 		}
 	}
 	for _, pid := range k.withoutTERM {
-		_ = syscall.Kill(pid, syscall.SIGTERM)
+		_ = processes.Signal(pid, syscall.SIGTERM)
 	}
 	k.withoutTERM = nil
 }
@@ -133,14 +135,14 @@ func (k *keeper) signalRest() {
 func (k *keeper) signalOrphans() time.Duration {
 	orphaned := map[int]bool{}
 	for _, pid := range k.withoutTERM {
-		if statusField(pid, "PPid") == strconv.Itoa(os.Getpid()) {
-			orphaned[groupOf(pid)] = true
+		if processes.Status(pid, "PPid") == strconv.Itoa(os.Getpid()) {
+			orphaned[processes.GroupOf(pid)] = true
 		}
 	}
 	k.withoutTERM = slices.DeleteFunc(k.withoutTERM, func(pid int) bool {
-		group := groupOf(pid) // negative after an exit
+		group := processes.GroupOf(pid) // negative after an exit
 		if orphaned[group] && group >= 0 {
-			_ = syscall.Kill(pid, syscall.SIGTERM)
+			_ = processes.Signal(pid, syscall.SIGTERM)
 		}
 		return group < 0 || orphaned[group]
 	})

@@ -1,8 +1,6 @@
 package keeper
 
 import (
-	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +8,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/base/processes"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
@@ -29,11 +28,12 @@ const (
 const sameSignalWithin = 500 * time.Millisecond
 
 // tree is the guard's view of one run of the command. It implements guard.ProcessTree. Its
-// unexported methods, except follow and killOrphans, need the mutex of the Command.
+// unexported methods, except follow, killOrphans and watchRights, need the mutex of the Command.
 type tree struct {
 	command    *Command
 	marker     marker
 	main, gone chan struct{}
+	refused    chan error // has room for one
 
 	keeper     link[status, order]
 	keeperPID  int // 0 after the guard has reaped the keeper
@@ -43,7 +43,6 @@ type tree struct {
 	sent       map[syscall.Signal]time.Time // when the guard last ordered each signal
 	// foreign has the guard's descendants from before the start, such as the tee of a shell script.
 	foreign map[int]bool
-	warned  bool // the log says that the guard may not signal the command
 
 	wantsTerminal bool // the command gets the terminal whenever the job is in the foreground
 	suspended     bool
@@ -90,19 +89,6 @@ func (t *tree) endProbes() {
 	}
 }
 
-// Kill implements guard.ProcessTree. It does not rely on the keeper.
-func (t *tree) Kill() (err error) {
-	t.command.locked(func() {
-		t.lastOrder.Schedule.Kill = min(t.lastOrder.Schedule.Kill, boottime.Now())
-		t.order(stopping.NoAction)
-		if t.status.PID == 0 { // a late keeper must not start the command
-			t.killKeeper()
-		}
-		err = signalEach(t.processes(), syscall.SIGKILL)
-	})
-	return err
-}
-
 func (t *tree) order(a stopping.Action) {
 	o := t.lastOrder
 	o.Action = a
@@ -116,18 +102,7 @@ func (t *tree) processes() []int {
 	if t.status.Gone || t.keeperPID == 0 {
 		return nil
 	}
-	return descendants(t.keeperPID, nil)
-}
-
-// signalEach returns an error if the guard may not signal one of the processes.
-func signalEach(pids []int, sig syscall.Signal) (refused error) {
-	for _, pid := range pids {
-		if err := syscall.Kill(pid, sig); errors.Is(err, syscall.EPERM) && refused == nil {
-			refused = fmt.Errorf("process %d (%q) belongs to another user: "+
-				"run podlease exec as that user, or give it the capability CAP_KILL", pid, statusField(pid, "Name"))
-		}
-	}
-	return refused
+	return processes.Descendants(t.keeperPID, nil)
 }
 
 // follow reads the keeper's messages until all processes have exited.
@@ -201,8 +176,7 @@ func (t *tree) childChanged(pid int, state syscall.WaitStatus) {
 	}
 }
 
-// check kills a keeper that SIGCONT does not wake, for example under a debugger. It also warns of a
-// command that the guard may not stop, while the user has time to correct that.
+// check kills a keeper that SIGCONT does not wake, for example under a debugger.
 func (t *tree) check() {
 	t.unanswered++
 	switch {
@@ -212,24 +186,13 @@ func (t *tree) check() {
 		t.killKeeper()
 	}
 	t.order(stopping.NoAction)
-	if t.status.PID != 0 && !t.status.Exited {
-		refused := signalEach([]int{t.group()}, 0) // signal 0 only checks the permission
-		t.warn(refused)
-	}
 }
 
 // ended reports whether the command has started, and the guard sees no process of it that runs.
 func (t *tree) ended() bool {
 	return t.status.PID != 0 && !slices.ContainsFunc(t.processes(), func(pid int) bool {
-		return !strings.HasPrefix(statusField(pid, "State"), "Z")
+		return !strings.HasPrefix(processes.Status(pid, "State"), "Z")
 	})
-}
-
-func (t *tree) warn(refused error) {
-	if refused != nil && !t.warned {
-		t.warned = true
-		t.command.log.Error(refused, "podlease exec may not signal the command, so it cannot stop it when the term ends")
-	}
 }
 
 func (t *tree) killKeeper() {
@@ -237,29 +200,3 @@ func (t *tree) killKeeper() {
 		_ = syscall.Kill(t.keeperPID, syscall.SIGKILL)
 	}
 }
-
-// killOrphans kills the processes of a dead keeper until none is left. One search can miss a
-// process while the kernel moves it to the guard, so two in a row must find none.
-func (t *tree) killOrphans() {
-	for empty := 0; empty < 2; time.Sleep(stopping.KillInterval) {
-		empty++
-		t.command.locked(func() {
-			if orphans := t.orphans(); len(orphans) > 0 {
-				empty = 0
-				t.warn(signalEach(orphans, syscall.SIGKILL))
-			}
-		})
-	}
-}
-
-// orphans returns the targets of kill(2) for the processes that the keeper has left to the guard.
-func (t *tree) orphans() []int {
-	if !procUsable() && t.group() != 0 && groupExists(t.group()) {
-		return []int{-t.group()}
-	}
-	return slices.DeleteFunc(descendants(os.Getpid(), t.foreign), func(pid int) bool {
-		return pid == t.keeperPID || groupOf(pid) == syscall.Getpgrp()
-	})
-}
-
-func groupExists(group int) bool { return !errors.Is(syscall.Kill(-group, 0), syscall.ESRCH) }

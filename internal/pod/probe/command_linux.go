@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/podlease/podlease/internal/base/processes"
 )
 
 // outputTimeout is how long RunCommand reads the output after the command has exited. A process in
@@ -23,7 +25,10 @@ func RunCommand(ctx context.Context, argv, env []string, stdout, stderr io.Write
 	cmd.Stderr = stderr
 	cmd.WaitDelay = outputTimeout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.Cancel = func() error {
+		processes.SignalGroup(cmd.Process.Pid, processes.All(), syscall.SIGKILL)
+		return nil
+	}
 	err = cmd.Run()
 	if ctx.Err() != nil {
 		return 0, fmt.Errorf("%s did not end in time and was killed: %w", argv[0], ctx.Err())

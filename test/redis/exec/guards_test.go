@@ -23,30 +23,6 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// givesUpRoot ignores SIGTERM. The change of its user clears its Pdeathsig. It also hides its
-// descriptors from all who lack CAP_SYS_PTRACE, so the command notes its process ID for lockFiles
-// and killCommand.
-const givesUpRoot = lockFiles + `trap "" TERM
-echo $$ >"$ALIVE.pid"; : >"$SHARED.$$"
-exec setpriv --reuid=65534 sh -c 'echo ready; exec sleep 600' >>"$LOG"`
-
-// needOtherUser tries to start a process of another user, and to kill it. setpriv can clear the
-// groups only with root's rights, so the check also fails for a test that runs as that user.
-func needOtherUser() {
-	GinkgoHelper()
-	need.Command(GinkgoTB(), "to start and kill a process of another user", "sh", "-c",
-		`pid=$(setpriv --reuid=65534 --clear-groups sh -c 'sleep 60 >&- 2>&- & echo $!') && kill "$pid"`)
-}
-
-// withoutCapKill returns a wrapper for a program that may not kill givesUpRoot.
-func withoutCapKill() []string {
-	GinkgoHelper()
-	needOtherUser()
-	const drop = "--bounding-set=-kill"
-	need.Command(GinkgoTB(), "to drop CAP_KILL", "setpriv", drop, "sh", "-c", "! setpriv --dump | grep -w kill")
-	return []string{"setpriv", drop}
-}
-
 func stepDown(ctx context.Context, s *sidecartest.Sidecar) {
 	GinkgoHelper()
 	response, err := s.Post(ctx, "/v1/step-down?for=1m")
@@ -179,7 +155,7 @@ var _ = Describe("A command ends before its successor starts", func() {
 	It("when podlease exec may not kill it, which the log says", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(1)
 		first := sidecar("first", redis, shortBudget)
-		old := dir.startIn(withoutCapKill(), "old", givesUpRoot, follow(first)...)
+		old := dir.startIn(belowSudo(), "old", givesUpRoot, follow(first)...)
 		old.expectReady(ctx)
 		next := dir.start("next", sleeps, contend("next", redis)...)
 		stepDown(ctx, first)

@@ -77,7 +77,7 @@ var _ = Describe("A permit", func() {
 	It("goes on while the keeper of a frozen podlease exec reports a process that it may not kill", func(ctx SpecContext) {
 		dir, redis := newLockDir(), nodes(1)
 		first := sidecar("first", redis, "--require-command", shortLease)
-		old := dir.startIn(withoutCapKill(), "old", givesUpRoot, follow(first)...)
+		old := dir.startIn(belowSudo(), "old", givesUpRoot, follow(first)...)
 		old.expectReady(ctx)
 		Expect(old.Freeze()).To(Succeed())
 		next := dir.start("next", sleeps, contend("next", redis)...)

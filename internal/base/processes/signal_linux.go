@@ -1,0 +1,84 @@
+package processes
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Signal sends a signal to a process, as that process's user if necessary. It returns an error only
+// if the kernel refuses, and the process can still work.
+func Signal(pid int, sig syscall.Signal) error {
+	return refusal(pid, RetryAsOwner(pid, func() error { return syscall.Kill(pid, sig) }))
+}
+
+// SignalGroup sends a signal to each process of a group, once. The kernel skips the members of other
+// users without an error, so SignalGroup looks for those among known.
+func SignalGroup(group int, known []int, sig syscall.Signal) {
+	_ = syscall.Kill(-group, sig)
+	for _, pid := range known {
+		if GroupOf(pid) == group && skipped(pid, sig) {
+			_ = Signal(pid, sig) // a second signal to the group would reach this user's processes again
+		}
+	}
+}
+
+// skipped reports whether kill(2) leaves a process out because of its user.
+func skipped(pid int, sig syscall.Signal) bool {
+	if sig == syscall.SIGCONT && sessionOf(pid) == sessionOf(0) { // any user may send that
+		return false
+	}
+	return errors.Is(syscall.Kill(pid, 0), syscall.EPERM)
+}
+
+func sessionOf(pid int) int {
+	session, _ := unix.Getsid(pid) // it may have exited
+	return session
+}
+
+// CheckSignal predicts the error of Signal. It does not try the process's user, because a working
+// app could not open /proc/1/fd/1 in that moment.
+func CheckSignal(pid int) error {
+	err := syscall.Kill(pid, 0)
+	if errors.Is(err, syscall.EPERM) && mayChangeUser() {
+		return nil
+	}
+	return refusal(pid, err)
+}
+
+func mayChangeUser() bool {
+	capabilities, _ := strconv.ParseUint(Status(os.Getpid(), "CapPrm"), 16, 64)
+	return capabilities&(1<<unix.CAP_SETUID) != 0
+}
+
+// refusal explains an error of kill(2), or returns nil if the process needs no signal.
+func refusal(pid int, err error) error {
+	if err == nil || errors.Is(err, syscall.ESRCH) || dying(pid) {
+		return nil
+	}
+	cure := "allow signals in the profile of AppArmor, SELinux or seccomp"
+	if errors.Is(err, syscall.EPERM) {
+		cure = "run podlease exec as that process's user, or give it the capability CAP_KILL"
+	}
+	return fmt.Errorf("signal to process %d (%q): %w: %s", pid, Status(pid, "Name"), err, cure)
+}
+
+// dying reports whether a process will run no more code. It asks each thread, because a process looks
+// like a zombie as soon as its first thread has exited.
+func dying(pid int) bool {
+	threads := Threads(pid)
+	if len(threads) == 0 || !Visible() { // the mount option hidepid hides a process that lives
+		return GroupOf(pid) < 0
+	}
+	runs := func(thread int) bool {
+		hasMemory := Status(thread, "VmSize") != "" // a thread gives that up early in its exit
+		return hasMemory && !strings.HasPrefix(Status(thread, "State"), "Z")
+	}
+	return Pending(pid, syscall.SIGKILL) || !slices.ContainsFunc(threads, runs)
+}

@@ -1,0 +1,66 @@
+//go:build unix
+
+package guard
+
+import (
+	"cmp"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/internal/cmdline/exit"
+)
+
+// The kernel may refuse even SIGKILL, as after sudo or under AppArmor. But it kills all processes of
+// a container when the first one exits. So a guard that is this process exits, before the permit's
+// deadline (rule 26 of docs/architecture.md). It reports no stop, because the command still works.
+
+// lastLogTime is how long the last lines of the log may delay that exit, at most.
+const lastLogTime = 100 * time.Millisecond
+
+var errPermitEnded = errors.New("the lease may end before a quorum has recorded the run")
+
+func (m *StateMachine) killRefused(result Result, refusal error) {
+	if !m.Init { // the guard goes on asking for permits, which delays a hand-over
+		m.Log.Error(refusal, "podlease exec may not kill the command: it keeps running")
+		return
+	}
+	m.Log.Error(refusal, "podlease exec may not kill the command: it exits, so that the container ends")
+
+	c := &m.command
+	interrupted := c.interrupted || result.Interrupted
+	switch {
+	case interrupted && !m.exits.asked() && m.ExitOnLoss:
+		m.endContainer(exit.Lost)
+	case interrupted, m.kubeletInterruptedRun(): // 0 would complete a Job without its work
+		m.endContainer(exit.Signalled + int(syscall.SIGKILL))
+	case result.Code != 0, c.runID == "":
+		m.endContainer(result.Code)
+	default:
+		m.phase = abandoning
+		m.emit(Effect{Kind: Record, Limit: recordTimeout})
+	}
+}
+
+// recordBy returns how long the guard can wait for the record of a run while a process still works.
+func (m *StateMachine) recordBy() time.Duration {
+	schedule := m.command.permit.Schedule()
+	return max(schedule.Kill, schedule.Lost) // the lease outlasts a grace period
+}
+
+func (m *StateMachine) stepAbandoning(e Event) {
+	switch {
+	case e.Kind == Done && e.Err == nil:
+		m.endContainer(exit.OK)
+	case e.Kind == Done, m.now >= m.recordBy():
+		m.Log.Error(cmp.Or(e.Err, errPermitEnded), mayRunAgain)
+		m.endContainer(exit.NotRecorded)
+	}
+}
+
+// endContainer leaves most of the time until the deadline to the kernel.
+func (m *StateMachine) endContainer(code int) {
+	m.phase = exited
+	left := max(m.command.permit.Deadline-m.now, 0)
+	m.emit(Effect{Kind: EndContainer, Code: code, Limit: min(lastLogTime, left/4)})
+}

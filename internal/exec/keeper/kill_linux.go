@@ -1,0 +1,107 @@
+package keeper
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/base/processes"
+	"github.com/podlease/podlease/internal/exec/stopping"
+)
+
+// This file has the guard's own SIGKILL, which does not rely on the keeper, and finds the processes
+// that the guard may not signal.
+
+// maxRightsInterval is the longest time between two searches for such a process.
+const maxRightsInterval = time.Minute
+
+// Kill implements guard.ProcessTree.
+func (t *tree) Kill() (accepted bool) {
+	t.command.locked(func() {
+		t.lastOrder.Schedule.Kill = min(t.lastOrder.Schedule.Kill, boottime.Now())
+		t.order(stopping.NoAction)
+		if t.status.PID == 0 { // a late keeper must not start the command
+			t.killKeeper()
+		}
+		accepted = t.killEach(t.orOwnProcess(t.processes()))
+	})
+	return accepted
+}
+
+// Refused implements guard.ProcessTree.
+func (t *tree) Refused() <-chan error { return t.refused }
+
+func (t *tree) killEach(pids []int) (accepted bool) {
+	var refusal error
+	for _, pid := range pids {
+		refusal = cmp.Or(refusal, processes.Signal(pid, syscall.SIGKILL))
+	}
+	if refusal == nil {
+		return true
+	}
+	select {
+	case t.refused <- refusal:
+	default:
+	}
+	return false
+}
+
+// killOrphans kills the processes of a dead keeper until none is left. One search can miss a
+// process while the kernel moves it to the guard, so two in a row must find none.
+func (t *tree) killOrphans() {
+	for empty := 0; empty < 2; time.Sleep(stopping.KillInterval) {
+		empty++
+		t.command.locked(func() {
+			if orphans := t.orphans(); len(orphans) > 0 {
+				empty = 0
+				t.killEach(orphans)
+			}
+		})
+	}
+}
+
+// orphans returns the targets of kill(2) for the processes that the keeper has left to the guard.
+func (t *tree) orphans() []int {
+	if !processes.Visible() && t.group() != 0 && groupExists(t.group()) {
+		return []int{-t.group()}
+	}
+	return slices.DeleteFunc(processes.Descendants(os.Getpid(), t.foreign), func(pid int) bool {
+		return pid == t.keeperPID || processes.GroupOf(pid) == syscall.Getpgrp()
+	})
+}
+
+func groupExists(group int) bool { return !errors.Is(syscall.Kill(-group, 0), syscall.ESRCH) }
+
+// watchRights warns of a process that the guard may not signal, while the user has time to correct
+// that. A search takes a while for each thread. So it runs less and less often, and without the mutex,
+// which each new permit needs.
+func (t *tree) watchRights(keeperPID int) {
+	for wait := checkInterval; ; wait = min(2*wait, maxRightsInterval) {
+		select {
+		case <-t.gone:
+			return
+		case <-time.After(wait):
+		}
+		pids := processes.Descendants(keeperPID, nil)
+		t.command.locked(func() { pids = t.orOwnProcess(pids) })
+		for _, pid := range pids {
+			if err := processes.CheckSignal(pid); err != nil {
+				t.command.log.Error(err, "podlease exec may not signal the command, so it cannot ask it to stop")
+				return
+			}
+		}
+	}
+}
+
+// orOwnProcess returns the command's own process if a search has found none, as without /proc.
+func (t *tree) orOwnProcess(found []int) []int {
+	runs := t.status.PID != 0 && !t.status.Exited && !t.status.Gone
+	if len(found) == 0 && runs {
+		return []int{t.group()}
+	}
+	return found
+}
