@@ -5,6 +5,7 @@ package guard_test
 import (
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,5 +32,15 @@ func TestGuardLogsThatTheSidecarMissesItOnlyAfterTheStart(t *testing.T) {
 		if !logged.Load() {
 			t.Error("the log does not say why the command does not start")
 		}
+	})
+}
+
+// With shareProcessNamespace, the guard is not the first process, and a reloader finds it by its arguments.
+func TestAStandbyInAPodSurvivesSIGHUP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFixture(t, func(c *guard.Config) { c.InPod = true })
+		s.signals <- syscall.SIGHUP
+		synctest.Wait()
+		s.activate("one")
 	})
 }

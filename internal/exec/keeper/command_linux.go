@@ -45,6 +45,7 @@ func NewCommand(argv, env []string, signals Signals, log logr.Logger) (*Command,
 	if err != nil {
 		return nil, err
 	}
+	ignoreAppsMemorySettings()
 	if hasCPULimit(os.DirFS("/")) {
 		setSlices(shortSlice)
 	}

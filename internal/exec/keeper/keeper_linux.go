@@ -26,6 +26,7 @@ func Main() {
 		return
 	}
 
+	ignoreAppsMemorySettings()
 	runtime.LockOSThread() // the command gets its Pdeathsig when this thread exits (golang/go#27505)
 	received := make(chan os.Signal, 16)
 	signal.Notify(received, ForwardedSignals()...)
