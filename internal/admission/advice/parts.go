@@ -103,8 +103,8 @@ func (w Workload) containerParts(c corev1.Container) (parts []Part) {
 		parts = part("hook/postStart", ActsBeside, "each new standby runs this hook while the active app works")
 	}
 	if acts(c.Lifecycle.PreStop) {
-		parts = append(parts,
-			part("hook/preStop", ActsBeside, "a deleted standby runs this hook while the active app works")...)
+		parts = append(parts, part("hook/preStop", ActsBeside, "a rollout or a cordon stops the app without this hook "+
+			"(to send a signal, set %s), and a deleted standby runs it beside the active app", annotations.StopSignal)...)
 	}
 	return parts
 }

@@ -3,14 +3,13 @@ package adopt
 import (
 	"cmp"
 	"fmt"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
@@ -78,7 +77,7 @@ func (p *planner) chooseCommand() {
 		p.useStopSignalOfImage()
 	}
 
-	if program := processOne(p.command()); program != "" {
+	if program := advice.ProcessOne(p.command()); program != "" {
 		p.block("the container starts %s, which usually must be process 1, and fails under podlease: "+
 			"give the app's own program in the container's command and args, or in --command if it has none", program)
 	}
@@ -131,22 +130,6 @@ func (p *planner) commandOf(c ImageConfig) []string {
 		return c.Entrypoint
 	}
 	return slices.Concat(c.Entrypoint, c.Cmd)
-}
-
-// startsNext matches the words after which a program follows: those of a shell, and launchers.
-var startsNext = regexp.MustCompile(`^(--|-[a-z]*c|&&|exec|.*;|.*\.sh|(.*/)?(env|tini|dumb-init|.*entrypoint))$`)
-
-// processOne returns the program of s6-overlay or systemd, if a command starts one.
-func processOne(command []string) string {
-	words := strings.Fields(strings.ReplaceAll(strings.Join(command, " "), "\n", "; "))
-	for n, word := range words {
-		program := strings.TrimSuffix(word, ";")
-		if (n == 0 || startsNext.MatchString(words[n-1])) &&
-			(program == "/init" || strings.HasSuffix(program, "/sbin/init") || path.Base(program) == "systemd") {
-			return program
-		}
-	}
-	return ""
 }
 
 // escapeVariables escapes the words of an image. In a command, Kubernetes would replace $(NAME) and $$.
