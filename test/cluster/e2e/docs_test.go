@@ -36,8 +36,8 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 		expectOneCounter(ctx)
 	}, SpecTimeout(5*timeout))
 
-	It("has a gated manifest in the README, whose only Ready Pod is the active one", smoke, func(ctx context.Context) {
-		follow(ctx, "README.md", "Choose a mode")
+	It("has a gated manifest in the recipes, whose only Ready Pod is the active one", smoke, func(ctx context.Context) {
+		follow(ctx, "docs/recipes.md", "Try readiness gating")
 		w := workload{"default", "gated"}
 		DeferCleanup(func(ctx context.Context) { w.kubectl(ctx, "delete", "deployment", w.name) })
 		const columns = `jsonpath={range .items[*]}{.metadata.labels.podlease\.io/role},` +
