@@ -42,7 +42,7 @@ podSecurityContext: {}
 # -- Security context of the controller's container and of the test's. Each field replaces its default.
 # @default -- read-only root, no capabilities, no privilege escalation
 securityContext: {}
-# -- Run the controller in the network of its node, for an API server that cannot reach Pods. Each replica needs its own node, with the three ports of the controller free.
+# -- Run the controller in the network of its machine, for an API server that cannot reach Pods. Each replica needs its own machine, with the three ports of the controller free.
 hostNetwork: false
 # -- Requests and limits of the controller. docs/performance.md says how many sidecars they serve.
 resources:
@@ -52,7 +52,7 @@ resources:
 nodeSelector: {}
 # -- Tolerations of the controller's Pods and of the test Pod.
 tolerations: []
-# -- Affinity of the controller's Pods. The chart adds a preference for different Kubernetes nodes, unless you set `podAntiAffinity` or `topologySpreadConstraints`.
+# -- Affinity of the controller's Pods. The chart adds a preference for different machines, unless you set `podAntiAffinity` or `topologySpreadConstraints`.
 affinity: {}
 # -- Spread constraints of the controller's Pods. They replace the chart's anti-affinity, and the scheduler's preference for different zones.
 topologySpreadConstraints: []
@@ -62,7 +62,7 @@ priorityClass:
   # -- Create the PriorityClass `podlease` for the controller and the Redis Pods, unless they have a `priorityClassName`. No workload then preempts them, and they preempt nothing.
   enabled: true
 podDisruptionBudget:
-  # -- Let only one controller Pod at a time be evicted. Ignored with one replica, because it would block node drains.
+  # -- Let only one controller Pod at a time be evicted. Ignored with one replica, because it would block drains.
   enabled: true
 
 controller:
@@ -188,9 +188,9 @@ quorumDefaults:
       storageClassName: ""
     # -- How long a Redis node runs before its Pod is Ready. Updates and drains wait for that. The chart uses at least 4 s more than the quarantine. Behind a DNS cache of 30 s, sidecars count a new Pod only after the quarantine plus 39 s. If this value is lower, each deleted Pod keeps serving for the difference.
     minReadySeconds: 45
-    # -- Place the Redis Pods of a quorum on different Kubernetes nodes: `soft` (if possible) or `hard` (always).
+    # -- Place the Redis Pods of a quorum on different machines: `soft` (if possible) or `hard` (always).
     antiAffinity: soft
-    # -- Let the controller evict a Redis Pod that shares a Kubernetes node with another one, when a node is free. Without persistence, the restart forgets the records of scheduled runs on that Redis node.
+    # -- Let the controller evict a Redis Pod that shares a machine with another one, when a machine is free. Without persistence, the restart forgets the records of scheduled runs on that Redis node.
     spread: true
     # -- Default: spread the Redis Pods over zones if possible. A constraint without `labelSelector` selects the Pods of its quorum.
     topologySpreadConstraints: []

@@ -24,17 +24,20 @@ var codeQuote = regexp.MustCompile(`\B'|'\B`)
 const modeNotes = `
 An annotation of your own overrides the mode's default. The webhook writes the defaults on the Pod.
 
-'PORTS' are the named TCP ports of the app container, except those for metrics: a name that contains
-'metric', or the word 'prom', 'prometheus', 'exporter', 'telemetry', 'monitor' or 'monitoring'. If
-there is none, they are its TCP ports without a name, such as 'tcp-8080' for port 8080.
+'PORTS' are the named TCP ports of the app container, except those for metrics. A port is for metrics if
+its name contains 'metric', or the word 'prom', 'prometheus', 'exporter', 'telemetry', 'monitor' or
+'monitoring'. If no port remains, podlease forwards the unnamed TCP ports, and calls port 8080 'tcp-8080'.
 `
 
 const settingsNotes = `
 ### The default lock name
 
-After the namespace comes the name of the Pod's Deployment, Rollout, StatefulSet, DaemonSet or
-CronJob, else of any other owner. A Pod without an owner uses its name, or its 'generateName' without
-the last '-'.
+The lock is named '<namespace>/<workload>'. The workload is the Pod's Deployment, Rollout, StatefulSet,
+DaemonSet or CronJob, or else any other owner. A Pod without an owner uses its own name, or its
+'generateName' without the last '-'.
+
+**Before you rename a workload, set 'podlease.io/lock' to the lock's present name**, or the old and the
+new workload both have an active Pod.
 
 Set 'podlease.io/lock' if the owner gets a new name with each revision or run, as under a
 DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each other. The webhook and
@@ -66,10 +69,11 @@ never adds a Pod whose app would run. With 'standbys: "1"':
 
 - A paused Deployment and a StatefulSet with a 'partition' get no standby from 0 replicas, because
   they may start Pods from the old template.
-- Only a write whose count may change calls the webhook. It fails while the controller is down, or
-  older than the annotation. Scaling to 0 and [the way back](../how-to/adopt.md#go-back) still work.
-- 'kubectl scale' bypasses the webhook, and so do autoscalers: do not use both. podlease leaves the
-  count of a workload with a controlling owner, such as an operator.
+- The API server calls the webhook only if the count may change. Such a write fails while the controller
+  is down, or too old to know the annotation. You can still scale to 0, and
+  [remove podlease](../how-to/adopt.md#go-back).
+- 'kubectl scale' and autoscalers bypass the webhook, so do not combine 'standbys' with an autoscaler.
+- podlease does not change the count of a workload with a controlling owner, such as an operator.
 - 'podlease doctor' names a workload that [lacks its standby](../runbook.md#standby-missing).
 
 ### Times
@@ -103,22 +107,21 @@ never adds a Pod whose app would run. With 'standbys: "1"':
 ### command
 
 The webhook cannot read images, but ['podlease adopt'](tool.md) finds this value. It is the image's
-'Entrypoint' ('crane config IMAGE'), followed by its 'Cmd' if the container has no 'args'. With 'args'
-and no 'Entrypoint', it is 'env'.
+'Entrypoint' ('crane config IMAGE'), followed by its 'Cmd' if the container has no 'args'. If the
+container has 'args' and the image has no 'Entrypoint', write 'env'.
 
 The container's 'args' follow the value, and Kubernetes replaces '$(NAME)'. A container's own
 'command' has priority. Check the value when you update the image.
 `
 
 const liveNotes = `
-The sidecar reads these from a file that the kubelet writes, usually within a second. If the kubelet
-misses a change, it writes the file at its next periodic sync, up to 90 s later by default. In a
-test with 24 Pods without podlease on Kubernetes 1.37, that happened to 4 of 1992 changes.
+The sidecar reads these from a file that the kubelet writes, usually within a second. Rarely, the
+kubelet misses a change, and writes the file only at its next periodic sync, up to 90 s later by default.
 
-Until then, the Pod keeps its old settings, so a holder still works. The controller's requests take
-the same way, so the hand-over after a cordon or a failed trial can be as late. The expiry of a lease
-waits for no annotation. While the tool waits for an order to arrive, it changes the Pod
-every 3 s, so that the kubelet writes the file again.
+Until then, the Pod keeps its old settings, so a holder still works. The controller also sends its
+requests as annotations, so the hand-over after a cordon or a failed trial can be just as late. A
+fail-over needs no annotation, and is not delayed. The tool avoids the delay: while it waits, it changes
+the Pod every 3 s, so that the kubelet writes the file again.
 `
 
 // Markdown returns the documentation of all keys.

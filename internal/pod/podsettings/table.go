@@ -197,7 +197,7 @@ var table = []Key{
 	{
 		Name: annotations.StepDown, Author: Live, Default: "–",
 		Meaning: "Each new value makes an active Pod hand over, and not contend for 0.4 × ttl + 1 s, at least 5 s. " +
-			"After `failed/…`, the app has only the stop budget.",
+			"If the value begins with `failed/`, the app has only the stop budget.",
 		Allowed: "any text, for example a time",
 	},
 	{
