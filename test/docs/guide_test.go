@@ -1,9 +1,32 @@
 package docs_test
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
+
+// countWords counts the words of a page, without the borders of its tables.
+func countWords(t *testing.T, path string) int {
+	t.Helper()
+	return len(strings.Fields(strings.NewReplacer("|", "", "---", "").Replace(read(t, path))))
+}
+
+const howToShorten = "drop what readers do not need, but keep each sentence whole"
+
+// Without this limit, the guide could stay short by moving its text to other pages.
+func TestTheManualStaysShort(t *testing.T) {
+	const limit = 62000
+	words := countWords(t, root+"/README.md")
+	for _, page := range documents(t) {
+		if strings.HasPrefix(filepath.ToSlash(page), root+"/docs/") {
+			words += countWords(t, page)
+		}
+	}
+	if words > limit {
+		t.Errorf("README.md and docs/ have %d words, want at most %d: %s", words, limit, howToShorten)
+	}
+}
 
 func TestTheGuideStaysShort(t *testing.T) {
 	readme := read(t, root+"/README.md")
@@ -14,10 +37,10 @@ func TestTheGuideStaysShort(t *testing.T) {
 	list, _, _ = strings.Cut(list, "\n## ")
 	words := 0
 	for _, page := range append(link.FindAllStringSubmatch(list, -1), []string{"", "README.md"}) {
-		words += len(strings.Fields(strings.NewReplacer("|", "", "---", "").Replace(read(t, root+"/"+page[1]))))
+		words += countWords(t, root+"/"+page[1])
 	}
 	if words > 12500 {
-		t.Errorf("the guide has %d words, want at most 12 500: move a whole section to docs/how-to or docs/reference", words)
+		t.Errorf("the guide has %d words, want at most 12 500: %s", words, howToShorten)
 	}
 }
 
@@ -26,7 +49,7 @@ func TestPrintedPagesAndAnchorsStay(t *testing.T) {
 	for page, printed := range map[string]string{
 		"fencing.md": "", "lifecycle.md": "", "recipes.md": "", "sidecar.md": "",
 		"install.md": "uninstall", "platforms.md": "readiness-gated-workloads", "upgrade.md": "long-names",
-		"redis.md": "change-the-nodes change-the-quarantine rename-the-nodes turn-persistence-on",
+		"redis.md": "change-the-nodes change-the-quarantine rename-the-nodes turn-persistence-on turn-tls-on turn-tls-off",
 	} {
 		have := anchors(read(t, root+"/docs/"+page))
 		for anchor := range strings.FieldsSeq(printed) {
