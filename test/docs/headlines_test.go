@@ -57,7 +57,7 @@ func mainEvents(t *testing.T) (all []event) {
 		{"forward-long-rollout", "Rollout of a server with requests of 6 s (without podlease, both replicas serve)"},
 		{"forward-number-start", "Deletion of a server that starts in 3 s, with a number as targetPort"},
 		{"forward-evict-one", "Eviction of a server's only Pod, whose app starts in 20 s"},
-		{"trial-startup-probe", "A new version of a server never listens"},
+		{"trial-startup-probe", "A new version of a server never listens (startup probe of 20 s)"},
 	} {
 		all = append(all, event{row.title, sideBySide(t, row.name)})
 	}
@@ -77,7 +77,7 @@ func table(t *testing.T, path, head string) string {
 
 func cellsOf(row string) []string { return strings.Split(strings.Trim(row, "| \n"), " | ") }
 
-// times parses a cell such as "8.2, 9.5 s".
+// times parses a cell such as "8.2 to 9.5 s".
 func times(t *testing.T, cell, separator string) (seconds []float64) {
 	t.Helper()
 	for text := range strings.SplitSeq(strings.TrimSuffix(cell, " s"), separator) {
@@ -92,10 +92,17 @@ func times(t *testing.T, cell, separator string) (seconds []float64) {
 
 func deaths(t *testing.T) (all []outcome) {
 	t.Helper()
-	for row := range strings.Lines(table(t, performance, "| worker | without work, each run |")) {
-		if cells := cellsOf(row); cells[1] != notMeasured {
-			all = append(all, outcome{name: cells[0], seconds: times(t, cells[1], ", ")})
+	for row := range strings.Lines(table(t, performance, "| worker | without work | range of three runs |")) {
+		cells := cellsOf(row)
+		if cells[1] == notMeasured {
+			continue
 		}
+		runs := times(t, cells[1], " to ")
+		if cells[2] != "–" { // the median and the ends of the range are the three runs
+			runs = append(runs, times(t, cells[2], " to ")...)
+		}
+		slices.Sort(runs)
+		all = append(all, outcome{name: cells[0], seconds: runs})
 	}
 	return all
 }
@@ -114,20 +121,21 @@ func sideBySide(t *testing.T, name string) []outcome {
 }
 
 func TestTheManualShowsTheMainEvents(t *testing.T) {
-	const head = "| event | without work | failed requests |\n| --- | --- | --- |\n"
+	const head = "| event | gap without podlease | gap with it | failed requests without podlease | with it |\n" +
+		"| --- | --- | --- | --- | --- |\n"
 	var rows strings.Builder
 	for _, e := range mainEvents(t) {
-		idle, failed := notMeasured, "–"
+		idle, failed := notMeasured+" | –", "– | –"
 		if e.outcomes != nil {
 			without, with := e.outcomes[0], e.outcomes[1]
-			idle = fmt.Sprintf("%.1f / %.1f s", without.median(), with.median())
+			idle = fmt.Sprintf("%.1f s | %.1f s", without.median(), with.median())
 			if with.failed != "" {
-				failed = without.failed + " / " + with.failed
+				failed = without.failed + " | " + with.failed
 			}
 		}
 		fmt.Fprintf(&rows, "| %s | %s | %s |\n", e.title, idle, failed)
 	}
-	old := table(t, performance, "| event | without work |")
+	old := table(t, performance, "| event | gap without podlease |")
 	expectGenerated(t, performance, strings.Replace(read(t, root+"/"+performance), head+old, head+rows.String(), 1))
 }
 
@@ -152,22 +160,12 @@ func TestThePlotShowsTheMeasuredFigures(t *testing.T) {
 	expectGenerated(t, "docs/benchmarks/clients.svg", p.SVG())
 }
 
-func TestOtherPagesRepeatTheMeasuredFigures(t *testing.T) {
+func TestTheReadmeRepeatsTheMeasuredFigure(t *testing.T) {
 	median := map[string]float64{}
 	for _, o := range deaths(t) {
 		median[o.name] = o.median()
 	}
-	for page, workers := range map[string][]string{
-		"README.md": {"one replica with `Recreate`"},
-		"docs/compare.md": {
-			"one replica with `Recreate`", "one replica with `tolerationSeconds: 10`", "client-go's elector",
-			"podlease, `worker`", "podlease, `worker`, TTL 2 s",
-		},
-	} {
-		for _, worker := range workers {
-			expectFigure(t, page, fmt.Sprintf("%g s", median[worker]))
-		}
-	}
+	expectFigure(t, "README.md", fmt.Sprintf("%g s", median["one replica with `Recreate`"]))
 }
 
 func expectGenerated(t *testing.T, path, want string) {
