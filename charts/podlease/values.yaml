@@ -297,6 +297,8 @@ metrics:
     enabled: false
     # -- How long a workload may have no active Pod before the alert. Use more than a TTL and two scrapes.
     noActiveFor: 2m
+    # -- How long the active Pod may be unready before the alert, which needs kube-state-metrics. Use at least 2 minutes more than your slowest app needs to start.
+    activeUnreadyFor: 5m
     # -- How long a Pod may lack a majority of its Redis nodes before the alert.
     quorumLostFor: 1m
     # -- How long a role label may differ from the lock before the alert.

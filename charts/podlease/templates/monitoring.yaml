@@ -76,10 +76,13 @@ data:
     {{- .Files.Get "dashboard.json" | nindent 4 }}
 {{- end }}
 {{- if .Values.metrics.prometheusRule.enabled }}
-{{- $rule := .Values.metrics.prometheusRule }}
+{{- /* With --reuse-values, Helm hides the defaults that the installed release lacks. */}}
+{{- $rule := merge dict .Values.metrics.prometheusRule (dict "activeUnreadyFor" "5m") }}
 {{- $runbook := printf "%s/blob/main/docs/runbook.md" .Chart.Home }}
 {{- $critical := merge dict ($rule.alertLabels | default dict) (dict "severity" "critical") | toJson }}
 {{- $warning := merge dict ($rule.alertLabels | default dict) (dict "severity" "warning") | toJson }}
+{{- /* Teams route alerts by namespace. The pattern leaves out the locks that begin with _shared/. */}}
+{{- $namespaceFromLock := `"namespace", "$1", "lock", "([^_/]+)/.*"` }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -95,8 +98,12 @@ spec:
     # noActiveFor must exceed a fail-over plus two scrapes. A fail-over takes a TTL, or the quarantine if all
     # Redis nodes were down. With clusterName, the holder may run in another Kubernetes cluster.
     - alert: PodleaseNobodyActive
-      expr: max by (lock) (podlease_is_active) == 0
-        {{- if .Values.clusterName }} and on (lock) podlease_state{state!="held-by-other"}{{ end }}
+      expr: |-
+        label_replace(
+          max by (lock) (podlease_is_active) == 0
+          {{- if .Values.clusterName }} and on (lock) podlease_state{state!="held-by-other"}{{ end }},
+          {{ $namespaceFromLock }}
+        )
       for: {{ $rule.noActiveFor }}
       labels: {{ $critical }}
       annotations:
@@ -106,6 +113,33 @@ spec:
           {{- range printf "count by (state) (podlease_state{lock=%q})" $labels.lock | query | sortByLabel "state" }}
           {{ .Labels.state }} ({{ .Value }}){{ end }}.`}}
         runbook_url: {{ $runbook }}#no-active-pod
+    # A healthy Pod may be active and unready in a Job, or while it is deleted and finishes its work.
+    {{- $ready := `podlease_is_active == 1 and on (namespace, pod) kube_pod_status_ready{condition="true"} == 1` }}
+    {{- $unready := `podlease_is_active == 1 and on (namespace, pod) kube_pod_status_ready{condition="true"} == 0` }}
+    {{- $excused := `kube_pod_owner{owner_kind="Job"} or kube_pod_deletion_timestamp` }}
+    {{- $latelyUnready := printf "max_over_time((%s unless on (namespace, pod) (%s))[2m:15s])" $unready $excused }}
+    # A move of the role must not restart the delay. First no Pod is active, so the rule looks back for 2 minutes.
+    # Then the new holder is still Ready from its time as a standby, until its probe has failed. So in the first
+    # 90 s of a term, Ready counts only if that holder was unready before.
+    - alert: PodleaseActiveUnready
+      expr: |-
+        label_replace(
+          group by (lock) ({{ $latelyUnready }})
+          unless on (lock) (
+            {{ $ready }}
+            unless on (namespace, pod) (
+              podlease_active_since_timestamp_seconds > time() - 90
+              unless on (namespace, pod) {{ $latelyUnready }}
+            )
+          ),
+          {{ $namespaceFromLock }}
+        )
+      for: {{ $rule.activeUnreadyFor }}
+      labels: {{ $critical }}
+      annotations:
+        summary: 'The active Pod of lock {{`{{ $labels.lock }}`}} is not Ready.'
+        description: The app probably serves no client, even if its standbys count as available replicas.
+        runbook_url: {{ $runbook }}#active-pod-unready
     # One alert for each Pod: with one for each lock, the starts of a CronJob's Pods could add up to 5 minutes.
     - alert: PodleaseSidecarsSilent
       expr: max by (lock_hash, namespace, pod) (up{lock_hash!=""}) == 0 unless on (lock_hash) up{lock_hash!=""} == 1
@@ -120,10 +154,13 @@ spec:
     # of the relabelings, one Pod has two series for a while.
     - alert: PodleaseTwoActive
       expr: |-
-        count by (lock) (
-          max by (lock, instance, pod) (timestamp(podlease_is_active) and podlease_is_active == 1)
-            > on (lock) group_left () (max by (lock) (podlease_active_since_timestamp_seconds) + 10)
-        ) > 1
+        label_replace(
+          count by (lock) (
+            max by (lock, instance, pod) (timestamp(podlease_is_active) and podlease_is_active == 1)
+              > on (lock) group_left () (max by (lock) (podlease_active_since_timestamp_seconds) + 10)
+          ) > 1,
+          {{ $namespaceFromLock }}
+        )
       for: 1m
       labels: {{ $critical }}
       annotations:
@@ -135,11 +172,14 @@ spec:
     {{- $secondHolder := `podlease_terms_ended_total{cause="second-holder"}` }}
     - alert: PodleaseSecondHolder
       expr: |-
-        group by (lock) (
-          increase({{ $secondHolder }}[30m]) > 0
-          or
-          max_over_time({{ $secondHolder }}[30m]) > 0
-            unless on (lock, pod) last_over_time({{ $secondHolder }}[1h] offset 30m)
+        label_replace(
+          group by (lock) (
+            increase({{ $secondHolder }}[30m]) > 0
+            or
+            max_over_time({{ $secondHolder }}[30m]) > 0
+              unless on (lock, pod) last_over_time({{ $secondHolder }}[1h] offset 30m)
+          ),
+          {{ $namespaceFromLock }}
         )
       for: 0m
       labels: {{ $critical }}
@@ -204,12 +244,15 @@ spec:
     # the first sum has the losses, and the second one the expiries. floor() removes what increase() extrapolates.
     - alert: PodleaseRoleKeepsMoving
       expr: |-
-        sum by (lock) (floor(increase(podlease_terms_ended_total{planned="false"}[30m]))) >= 3
-        or
-        sum by (lock) (floor(
-          increase(podlease_terms_ended_total{planned="false",cause!~"freeze|redis-quorum|second-holder"}[30m])
-          or increase(podlease_expired_terms_total[30m])
-        )) >= 3
+        label_replace(
+          sum by (lock) (floor(increase(podlease_terms_ended_total{planned="false"}[30m]))) >= 3
+          or
+          sum by (lock) (floor(
+            increase(podlease_terms_ended_total{planned="false",cause!~"freeze|redis-quorum|second-holder"}[30m])
+            or increase(podlease_expired_terms_total[30m])
+          )) >= 3,
+          {{ $namespaceFromLock }}
+        )
       for: 1m
       labels: {{ $warning }}
       annotations:

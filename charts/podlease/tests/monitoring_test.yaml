@@ -17,9 +17,10 @@ tests:
   - isKind: {of: ServiceMonitor}
   - equal: {path: "spec.endpoints[0].port", value: http-metrics}
 - it: creates alerts with your limits, and keeps the templates of Prometheus
-  set: {metrics.prometheusRule: {enabled: true, noActiveFor: 5m, certificateDays: 7}}
+  set: {metrics.prometheusRule: {enabled: true, noActiveFor: 5m, activeUnreadyFor: 9m, certificateDays: 7}}
   asserts:
   - contains: {path: "spec.groups[0].rules", any: true, content: {alert: PodleaseNobodyActive, for: 5m}}
+  - contains: {path: "spec.groups[0].rules", any: true, content: {alert: PodleaseActiveUnready, for: 9m}}
   - contains:
       path: "spec.groups[0].rules"
       any: true

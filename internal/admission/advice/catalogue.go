@@ -105,6 +105,7 @@ var catalogue = []row{
 	{"unseen-service", Rating{Note, FirstApply, general}, injected, Workload.serviceHints},
 	{podplan.MeshRedirect, Rating{Note, hint | DoctorsPods, general}, injected, Workload.meshes},
 	{podplan.MeshClearText, Rating{Mistake, hint | DoctorsPods, general}, injected, nil},
+	{"metrics-forwarded", Rating{Note, hint, general}, injected, Workload.refusedMetrics},
 	{"run-lost", Rating{Note, hint, general}, injected, Workload.runHints},
 	{podplan.PartInStandby, Rating{Note, hint, general}, injected, Workload.partsInStandby},
 	{podplan.StandbyMissing, Rating{Mistake, Doctor, "standby-missing"}, asks, Workload.missingStandby},

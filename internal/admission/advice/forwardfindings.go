@@ -11,6 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -137,8 +138,9 @@ func (w Workload) forwarderGaps(c Cluster) (out []podplan.Finding) {
 			"with %s: %q, a Service reaches only the active Pod"+effect, annotations.Readiness, readiness)
 	}
 	for _, s := range w.Services(c) {
-		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
-		if s.Spec.Selector[c.roleLabel()] != "" && !isHeadless(s) && slices.ContainsFunc(s.Spec.Ports, forwarded) {
+		// A ServiceMonitor needs a Service that selects the role, also at a forwarded port.
+		forClients := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) && !podsettings.ServesMetrics(p.Name) }
+		if s.Spec.Selector[c.roleLabel()] != "" && !isHeadless(s) && slices.ContainsFunc(s.Spec.Ports, forClients) {
 			out = append(out, found(when+"remove "+c.roleLabel()+" from the selector",
 				"Service %s selects only the active Pod"+effect, s.Name)...)
 		}

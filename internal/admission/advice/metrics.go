@@ -1,14 +1,14 @@
 package advice
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
-	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
@@ -18,33 +18,37 @@ const (
 	scrapePortKey = "prometheus.io/port"
 )
 
-// forwardedMetrics finds forwarded ports that also serve metrics.
-func (w Workload) forwardedMetrics(c Cluster) (out []podplan.Finding) {
-	scrape := w.Template.Annotations[scrapeKey]
-	port := w.Template.Annotations[scrapePortKey]
-	if scrape == "false" {
+// forwardedMetrics finds annotations that ask for a scrape of a forwarded port.
+func (w Workload) forwardedMetrics(c Cluster) []podplan.Finding {
+	scraper, ports := w.annotatedScrape()
+	return w.forwardedScrapes(scraper, ports, w.annotatedCure(c))
+}
+
+// refusedMetrics finds annotations that ask for a scrape which fails in each standby.
+func (w Workload) refusedMetrics(c Cluster) []podplan.Finding {
+	if w.Template.Annotations[scrapeKey] != "true" {
 		return nil
 	}
+	scraper, ports := w.annotatedScrape()
+	return w.refusedScrape(scraper, ports, w.annotatedCure(c))
+}
 
-	for _, r := range w.Routes {
-		key := scrapePortKey
-		if port == "" && scrape == "true" {
-			key = scrapeKey
-		} else if !slices.Contains([]string{r.Name, strconv.Itoa(int(r.App)), strconv.Itoa(int(r.Listen))}, port) {
-			continue
-		}
-
-		other := fmt.Sprintf("port %d", r.App)
-		number := r.Listen
-		if r.Sharing.Tried() {
-			other = fmt.Sprintf("the Pod with %s: %s", c.roleLabel(), annotations.RoleActive)
-			number = r.App
-		}
-		out = append(out, found(`serve the metrics on a port of their own with the name "metrics", or scrape only `+other,
-			"%s names the forwarded port %q, and a scrape of that name or of port %d shows the active Pod's figures "+
-				"for all Pods", key, r.Name, number)...)
+// annotatedScrape returns the ports that the Pod's annotations name, and the subject of a finding.
+func (w Workload) annotatedScrape() (scraper string, ports []int32) {
+	scrape := w.Template.Annotations[scrapeKey]
+	port := w.Template.Annotations[scrapePortKey]
+	switch {
+	case port != "" && scrape != "false":
+		number := cmp.Or(intstr.Parse(port).IntVal, injectedNames(w.Outline)[port])
+		return "with " + scrapePortKey + ", Prometheus", []int32{number}
+	case scrape == "true":
+		return "with " + scrapeKey + ", Prometheus", w.discoveredPorts()
 	}
-	return out
+	return "", nil
+}
+
+func (w Workload) annotatedCure(c Cluster) string {
+	return "the scrape job's relabel_configs need " + w.dropStandbys(c, "source_labels")
 }
 
 // isForMetrics reports whether a Service's port serves metrics, by its name, by the name of its

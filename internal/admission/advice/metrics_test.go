@@ -23,10 +23,9 @@ func TestMetricsOnAForwardedPort(t *testing.T) {
 	const scrape, port = "prometheus.io/scrape", "prometheus.io/port"
 	for _, value := range []string{"8080", "28442", "http"} {
 		expectFinding(t, server(map[string]string{port: value}), recent,
-			port+` names the forwarded port "http"`, "figures for all Pods", "of port 8080",
-			"only the Pod with podlease.io/role: active")
+			port, `the forwarded port "http"`, "count them twice", "action: drop, source_labels:", "alerts on")
 	}
-	expectFinding(t, server(map[string]string{scrape: "true"}), recent, scrape+` names the forwarded port "http"`)
+	expectFinding(t, server(map[string]string{scrape: "true"}), recent, scrape, `the forwarded port "http"`)
 	for _, quiet := range []map[string]string{nil, {scrape: "true", port: "9090"}, {scrape: "false", port: "8080"}} {
 		expectFinding(t, server(quiet), recent)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -39,27 +38,19 @@ type scrape struct {
 	Port        string             `json:"port"`
 	PortNumber  int32              `json:"portNumber"`
 	TargetPort  intstr.IntOrString `json:"targetPort"`
-	Relabelings []struct {
-		Action       string   `json:"action"`
-		SourceLabels []string `json:"sourceLabels"`
-	} `json:"relabelings"`
+	Relabelings []relabeling       `json:"relabelings"`
 }
 
-// notInLabel matches the characters that Prometheus replaces in the key of a Pod's label.
-var notInLabel = regexp.MustCompile(`\W`)
+type relabeling struct {
+	Action       string   `json:"action"`
+	SourceLabels []string `json:"sourceLabels"`
+}
 
-// monitors finds the monitors that scrape the active app through a standby too.
+// monitors finds the monitors that scrape the app's own metrics in a standby too.
 func (w Workload) monitors(c Cluster) (out []podplan.Finding) {
-	role := "__meta_kubernetes_pod_label_" + notInLabel.ReplaceAllString(c.roleLabel(), "_")
 	for _, m := range c.Monitors {
-		for _, r := range w.Routes {
-			forwarded := func(port int32) bool { return port == r.Listen || (port == r.App && r.Sharing.Tried()) }
-			if m.watches(w.Namespace) && slices.ContainsFunc(w.scrapedInStandby(m, c, role), forwarded) {
-				out = append(out, found(
-					fmt.Sprintf("give its endpoint the relabelings [{action: keep, sourceLabels: [%s], regex: active}]", role),
-					"%s %s scrapes the forwarded port %q, so each standby repeats the active app's metrics, and sums "+
-						"count them twice", m.Kind, nameFrom(w.Namespace, m), r.Name)...)
-			}
+		if m.watches(w.Namespace) {
+			out = slices.Concat(out, w.podScrapes(m, c), w.serviceScrapes(m, c))
 		}
 	}
 	return out
@@ -71,44 +62,84 @@ func (m *Monitor) watches(namespace string) bool {
 	return s.Any || slices.Contains(s.MatchNames, namespace) || ownByDefault
 }
 
-// scrapedInStandby returns the ports of a standby that a monitor scrapes.
-func (w Workload) scrapedInStandby(m *Monitor, c Cluster, role string) (ports []int32) {
-	inPod := injectedNames(w.Outline)
-	add := func(scrapes []scrape, names portNames) {
-		for _, s := range scrapes {
-			switch {
-			case s.filtersBy(role):
-			case s.Port != "":
-				ports = append(ports, names[s.Port])
-			case s.PortNumber != 0 || s.TargetPort != intstr.IntOrString{}:
-				ports = append(ports, cmp.Or(s.PortNumber, s.TargetPort.IntVal, inPod[s.TargetPort.StrVal]))
-			default:
-				ports = slices.AppendSeq(ports, maps.Values(names))
+// podScrapes checks the endpoints of a PodMonitor.
+func (w Workload) podScrapes(m *Monitor, c Cluster) (out []podplan.Finding) {
+	if !matches(&m.Spec.Selector, c.endpoint(w.Pod, annotations.RoleStandby).Labels) {
+		return nil
+	}
+	scraper := m.Kind + " " + nameFrom(w.Namespace, m)
+	cure := "give its endpoint the relabelings [" + w.dropStandbys(c, "sourceLabels") + "]"
+	for _, s := range m.Spec.PodMetricsEndpoints {
+		if w.filtersStandbys(s, c) {
+			continue
+		}
+		ports := w.scrapedPorts(s, injectedNames(w.Outline), w.discoveredPorts())
+		out = append(out, w.forwardedScrapes(scraper, ports, cure)...)
+		if !s.relabelingChoosesPort(c) {
+			out = append(out, w.refusedScrape(scraper, ports, cure)...)
+		}
+	}
+	return out
+}
+
+// serviceScrapes checks the endpoints of a ServiceMonitor.
+func (w Workload) serviceScrapes(m *Monitor, c Cluster) (out []podplan.Finding) {
+	scraper := m.Kind + " " + nameFrom(w.Namespace, m)
+	cure := fmt.Sprintf("let it select only a headless Service for metrics, whose selector has %s: %s",
+		c.roleLabel(), annotations.RoleActive)
+
+	for _, service := range w.Services(c) {
+		if service.Spec.Selector[c.roleLabel()] != "" || !matches(&m.Spec.Selector, service.Labels) {
+			continue
+		}
+		names := portNames{}
+		for _, p := range service.Spec.Ports { // Prometheus dials the target, also of a headless Service
+			names[p.Name] = targetOf(w.Outline, &corev1.Service{}, p)
+		}
+
+		for _, s := range m.Spec.Endpoints {
+			ports := w.scrapedPorts(s, names, slices.Sorted(maps.Values(names)))
+			// Prometheus ignores a Pod's new label until the endpoints change. So a relabeling keeps the
+			// former holder as the target, and that Pod answers only at a forwarded port.
+			if !w.filtersStandbys(s, c) {
+				out = append(out, w.forwardedScrapes(scraper, ports, cure)...)
+			}
+			if !s.relabelingChoosesPort(c) {
+				out = append(out, w.refusedScrape(scraper, ports, cure)...)
 			}
 		}
 	}
-
-	if matches(&m.Spec.Selector, c.endpoint(w.Pod, annotations.RoleStandby).Labels) {
-		add(m.Spec.PodMetricsEndpoints, inPod)
-	}
-
-	for _, s := range w.Services(c) {
-		names := portNames{}
-		for _, p := range s.Spec.Ports { // Prometheus dials the target, also of a headless Service
-			names[p.Name] = targetOf(w.Outline, &corev1.Service{}, p)
-		}
-		if s.Spec.Selector[c.roleLabel()] == "" && matches(&m.Spec.Selector, s.Labels) {
-			add(m.Spec.Endpoints, names)
-		}
-	}
-	return ports
+	return out
 }
 
-func (s scrape) filtersBy(label string) bool {
-	for _, r := range s.Relabelings {
-		if slices.Contains(r.SourceLabels, label) && slices.Contains([]string{"keep", "drop"}, strings.ToLower(r.Action)) {
-			return true
-		}
+// scrapedPorts returns the Pod's ports that an endpoint scrapes. names resolves its field "port".
+func (w Workload) scrapedPorts(s scrape, names portNames, byDefault []int32) []int32 {
+	switch {
+	case !s.namesPort():
+		return byDefault
+	case s.Port != "":
+		return []int32{names[s.Port]}
 	}
-	return false
+	return []int32{cmp.Or(s.PortNumber, s.TargetPort.IntVal, injectedNames(w.Outline)[s.TargetPort.StrVal])}
+}
+
+func (s scrape) namesPort() bool {
+	return s.Port != "" || s.PortNumber != 0 || s.TargetPort != intstr.IntOrString{}
+}
+
+// relabelingChoosesPort recognizes an endpoint like that of a mesh, which selects all Pods and keeps
+// only their proxies. It would otherwise bring a note for each worker that has a port.
+func (s scrape) relabelingChoosesPort(c Cluster) bool {
+	return !s.namesPort() && slices.ContainsFunc(s.Relabelings, func(r relabeling) bool {
+		return strings.EqualFold(r.Action, "keep") && !slices.Contains(r.SourceLabels, c.discoveredRole())
+	})
+}
+
+// filtersStandbys reports whether a relabeling chooses among the workload's Pods by their role.
+func (w Workload) filtersStandbys(s scrape, c Cluster) bool {
+	return slices.ContainsFunc(s.Relabelings, func(r relabeling) bool {
+		filters := strings.EqualFold(r.Action, "keep") || strings.EqualFold(r.Action, "drop")
+		forOtherWorkloads := !w.Exec && slices.Contains(r.SourceLabels, discoveredOnLoss())
+		return filters && !forOtherWorkloads && slices.Contains(r.SourceLabels, c.discoveredRole())
+	})
 }

@@ -41,8 +41,9 @@ func putRules(t *testing.T, path, interval string, rules []map[string]any) {
 func TestAlertsFireAtFaultsOnly(t *testing.T) {
 	t.Parallel()
 	for file, values := range map[string][]string{
-		"alerts.yaml":             nil,
-		"alerts-of-clusters.yaml": {"clusterName=east"},
+		"alerts.yaml":              nil,
+		"alerts-of-readiness.yaml": nil,
+		"alerts-of-clusters.yaml":  {"clusterName=east"},
 	} {
 		t.Run(file, func(t *testing.T) {
 			cases, err := os.ReadFile(filepath.Join("testdata", file))

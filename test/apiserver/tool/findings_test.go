@@ -156,7 +156,7 @@ var _ = Describe("The findings of podlease doctor", func() {
 		}).Should(Succeed())
 		createObject(ctx, ns, apps, "deployments", workload(server, ""))
 		Expect(diagnose(podlease(ctx, "doctor", "-o=json")).of("monitor-counts-twice")).
-			To(says("fit", "PodMonitor web", "action: keep", "metrics-count-twice"))
+			To(says("fit", "PodMonitor web", "action: drop", "metrics-count-twice"))
 		Expect(podlease(ctx, "adopt", "-n", ns, "deployment/web").stdout).To(ContainSubstring("PodMonitor web"))
 	}, SpecTimeout(timeout))
 

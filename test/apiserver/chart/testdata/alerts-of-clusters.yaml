@@ -16,6 +16,6 @@ tests:
   - {series: 'podlease_is_active{lock="shop/orders",pod="a"}', values: 0x20}
   - {series: 'podlease_state{lock="shop/orders",pod="a",state="no-quorum"}', values: 1x20}
   promql_expr_test:
-  - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
+  - expr: count by (alertname, lock, namespace) (ALERTS{alertstate="firing"})
     eval_time: 3m
-    exp_samples: [{labels: '{alertname="PodleaseNobodyActive",lock="shop/orders"}', value: 1}]
+    exp_samples: [{labels: '{alertname="PodleaseNobodyActive",lock="shop/orders",namespace="shop"}', value: 1}]

@@ -77,7 +77,7 @@ tests:
   - alertname: PodleaseNobodyActive
     eval_time: 2m
     exp_alerts:
-    - exp_labels: {lock: shop/orders, severity: critical}
+    - exp_labels: {lock: shop/orders, namespace: shop, severity: critical}
       exp_annotations:
         summary: No Pod is active for lock shop/orders.
         description: "Its Pods are in the states: no-quorum (1) unhealthy (1)."
@@ -223,3 +223,35 @@ tests:
   - expr: count by (alertname) (ALERTS{alertstate="firing"})
     eval_time: 11m
     exp_samples: [{labels: '{alertname="PodleaseControllerAbsent"}', value: 1}]
+
+- name: each alert about a lock has its namespace, unless namespaces share the lock
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{lock="my-shop/eu/none",namespace="my-shop",pod="a1"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="my-shop/eu/none",namespace="my-shop",pod="a2"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="my-shop/eu/two",namespace="my-shop",pod="a3"}', values: 1x20}
+  - {series: 'podlease_is_active{lock="my-shop/eu/two",namespace="my-shop",pod="a4"}', values: 1x20}
+  - {series: 'podlease_active_since_timestamp_seconds{lock="my-shop/eu/two",namespace="my-shop",pod="a4"}', values: 1x20}
+  - {series: 'podlease_terms_ended_total{lock="my-shop/eu/two",namespace="my-shop",pod="a4",cause="second-holder",planned="false"}', values: 0+1x20}
+  - {series: 'kube_pod_status_ready{namespace="my-shop",pod="a4",condition="true"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="_shared/none",namespace="my-shop",pod="b1"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="_shared/none",namespace="bank",pod="b2"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="_shared/two",namespace="my-shop",pod="b3"}', values: 1x20}
+  - {series: 'podlease_is_active{lock="_shared/two",namespace="bank",pod="b4"}', values: 1x20}
+  - {series: 'podlease_active_since_timestamp_seconds{lock="_shared/two",namespace="bank",pod="b4"}', values: 1x20}
+  - {series: 'podlease_terms_ended_total{lock="_shared/two",namespace="bank",pod="b4",cause="second-holder",planned="false"}', values: 0+1x20}
+  - {series: 'kube_pod_status_ready{namespace="bank",pod="b4",condition="true"}', values: 0x20}
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 6m
+    exp_samples:
+    - {labels: '{alertname="PodleaseNobodyActive",lock="my-shop/eu/none",namespace="my-shop"}', value: 1}
+    - {labels: '{alertname="PodleaseActiveUnready",lock="my-shop/eu/two",namespace="my-shop"}', value: 1}
+    - {labels: '{alertname="PodleaseTwoActive",lock="my-shop/eu/two",namespace="my-shop"}', value: 1}
+    - {labels: '{alertname="PodleaseSecondHolder",lock="my-shop/eu/two",namespace="my-shop"}', value: 1}
+    - {labels: '{alertname="PodleaseRoleKeepsMoving",lock="my-shop/eu/two",namespace="my-shop"}', value: 1}
+    - {labels: '{alertname="PodleaseNobodyActive",lock="_shared/none"}', value: 1}
+    - {labels: '{alertname="PodleaseActiveUnready",lock="_shared/two"}', value: 1}
+    - {labels: '{alertname="PodleaseTwoActive",lock="_shared/two"}', value: 1}
+    - {labels: '{alertname="PodleaseSecondHolder",lock="_shared/two"}', value: 1}
+    - {labels: '{alertname="PodleaseRoleKeepsMoving",lock="_shared/two"}', value: 1}

@@ -1,0 +1,95 @@
+package advice
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+// The checks of monitors and of prometheus.io/scrape follow one rule: a scrape of the app's own
+// metrics must reach only the active Pod. A standby either forwards such a scrape, or refuses it.
+
+// forwardedScrapes reports each port that a standby passes to the active app.
+func (w Workload) forwardedScrapes(scraper string, ports []int32, cure string) (out []podplan.Finding) {
+	for _, r := range w.Routes {
+		if slices.ContainsFunc(ports, func(port int32) bool { return standbyForwards(r, port) }) {
+			out = append(out, found(cure+turnAlertsOn,
+				"%s scrapes the forwarded port %q, so each standby repeats the active app's metrics, and sums "+
+					"count them twice", scraper, r.Name)...)
+		}
+	}
+	return out
+}
+
+// refusedScrape reports the first port that is closed in a standby, because the app does not run there.
+func (w Workload) refusedScrape(scraper string, ports []int32, cure string) []podplan.Finding {
+	n := slices.IndexFunc(ports, w.onlyAppServes)
+	if n < 0 || !w.StandsBy() {
+		return nil
+	}
+	return found(cure+turnAlertsOn,
+		"%s scrapes port %d in standbys too, where the app does not run, so TargetDown fires", scraper, ports[n])
+}
+
+func standbyForwards(r podplan.Route, port int32) bool {
+	return port == r.Listen || (port == r.App && r.Sharing.Tried())
+}
+
+// onlyAppServes reports false for a port at which podlease or another container, such as an exporter,
+// answers in a standby. Port 0 stands for a name that the Pod template lacks.
+func (w Workload) onlyAppServes(port int32) bool {
+	forwarded := slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return standbyForwards(r, port) })
+	ofNativeSidecar := slices.Contains(tcpPorts(w.Pod.Spec.InitContainers), port)
+	return port != 0 && !forwarded && !ofNativeSidecar && w.mayReachApp(corev1.ServicePort{Port: port})
+}
+
+// discoveredPorts returns the ports that Prometheus scrapes in a Pod if the user names none.
+func (w Workload) discoveredPorts() []int32 {
+	ports := tcpPorts(w.Pod.Spec.Containers)
+	for _, r := range w.Routes {
+		ports = append(ports, r.Listen)
+	}
+	return ports
+}
+
+func tcpPorts(containers []corev1.Container) (ports []int32) {
+	for _, c := range containers {
+		for _, p := range c.Ports {
+			if podplan.IsTCP(p.Protocol) {
+				ports = append(ports, p.ContainerPort)
+			}
+		}
+	}
+	return ports
+}
+
+// turnAlertsOn ends each cure: a lock without a holder then has no target that could be down.
+const turnAlertsOn = "; turn podlease's alerts on too, because TargetDown then misses a lock without a holder"
+
+// dropStandbys returns a relabeling that keeps each Pod without podlease. If it can, it also keeps
+// the standbys of other workloads whose app runs. Prometheus and its operator spell sourcesKey
+// differently.
+func (w Workload) dropStandbys(c Cluster, sourcesKey string) string {
+	sources, values := c.discoveredRole(), annotations.RoleStandby
+	if w.Exec {
+		sources = discoveredOnLoss() + ", " + sources
+		values = annotations.OnLossExec + ";" + values
+	}
+	return fmt.Sprintf("{action: drop, %s: [%s], regex: %s}", sourcesKey, sources, values)
+}
+
+// notInLabel matches the characters that Prometheus replaces in the key of a label or annotation.
+var notInLabel = regexp.MustCompile(`\W`)
+
+func (c Cluster) discoveredRole() string {
+	return "__meta_kubernetes_pod_label_" + notInLabel.ReplaceAllString(c.roleLabel(), "_")
+}
+
+func discoveredOnLoss() string {
+	return "__meta_kubernetes_pod_annotation_" + notInLabel.ReplaceAllString(annotations.OnLoss, "_")
+}
