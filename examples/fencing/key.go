@@ -12,7 +12,7 @@ import (
 //go:embed key.lua
 var keyScript string
 
-var writeKey = redis.NewScript(keyScript)
+var writeKey = redis.NewScriptServerSHA(keyScript) // NewScript panics with GODEBUG=fips140=only
 
 // Keys writes Redis keys that store the token of their last write. Redis runs a script as one
 // step. A fail-over to a replica that lags loses the last write together with its token.

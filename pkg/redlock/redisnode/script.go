@@ -2,7 +2,9 @@ package redisnode
 
 import (
 	"cmp"
-	"crypto/sha1" //nolint:gosec // see lockHash
+	"crypto/fips140"
+	"crypto/sha1" //nolint:gosec // see scriptName
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -31,7 +33,15 @@ const identityMark = "-- IDENTITY\n"
 var lockSource = strings.Replace(lockTemplate, identityMark, identityPart, 1)
 
 // lockHash is the name of lockSource on the servers.
-var lockHash = fmt.Sprintf("%x", sha1.Sum([]byte(lockSource))) //nolint:gosec // Redis names scripts so
+var lockHash = scriptName(lockSource)
+
+// scriptName returns the SHA-1 of a script, which protects nothing. GODEBUG=fips140=only would still
+// make it panic.
+func scriptName(source string) string {
+	var sum [sha1.Size]byte
+	fips140.WithoutEnforcement(func() { sum = sha1.Sum([]byte(source)) }) //nolint:gosec // Redis names scripts so
+	return hex.EncodeToString(sum[:])
+}
 
 // runSource is lockSource for a lock that is for one run. Such locks are rare, so each request
 // carries the source, and no connection has to load the script.
