@@ -131,7 +131,9 @@ func (l Locks) access(prefix string) string {
 // is off, so clients cannot log in without a password.
 func (u Users) File() []byte {
 	var file strings.Builder
-	file.WriteString("user default off\n")
+	// Before 8.6, Redis replays the writes of a script from its disk as this user. Without these rights,
+	// a restart would lose the fencing counters and the records of runs.
+	file.WriteString("user default off ~* +@write +select\n")
 	for _, name := range slices.Sorted(maps.Keys(u)) {
 		file.WriteString(line(name, u[name]))
 	}

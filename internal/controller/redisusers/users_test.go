@@ -10,7 +10,7 @@ var keys = Keys{Present: []byte("present"), Previous: []byte("previous")}
 
 func TestTheFileHasNoPasswords(t *testing.T) {
 	file := string(Locks{Prefix: "team:"}.Users(keys, []string{"shop"}).File())
-	if !strings.HasPrefix(file, "user default off\n") {
+	if !strings.HasPrefix(file, "user default off ") {
 		t.Errorf("clients without a password can log in:\n%s", file)
 	}
 	for _, name := range []string{Controller, Operator, NameFor("shop")} {

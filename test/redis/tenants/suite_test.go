@@ -203,11 +203,16 @@ func (t *tenant) sidecar(lock string, args ...string) *sidecartest.Sidecar {
 	GinkgoHelper()
 	return sidecarProgram.Start(GinkgoTB(), sidecartest.Options{
 		Name: t.namespace, Lock: lock, Redis: redistest.URLs(t.quorum.servers),
-		Args: append([]string{
-			"--username-file=" + filepath.Join(t.dir, "username"), "--password-file=" + filepath.Join(t.dir, "password"),
-			"--key-prefix=" + t.quorum.locks.Prefix,
-		}, args...),
+		Args: append(t.flags(), args...),
 	})
+}
+
+// flags give a candidate the tenant's credentials and keys.
+func (t *tenant) flags() []string {
+	return []string{
+		"--username-file=" + filepath.Join(t.dir, "username"), "--password-file=" + filepath.Join(t.dir, "password"),
+		"--key-prefix=" + t.quorum.locks.Prefix,
+	}
 }
 
 // votes returns a function that returns how many nodes have voted for an active sidecar.
