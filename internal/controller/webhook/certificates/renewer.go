@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -128,7 +129,21 @@ func (r *Renewer) refresh(ctx context.Context) error {
 		return err
 	}
 	r.serve(pair, m[certificateKey])
+	r.reportNotYetValid(append(parseBundle(m[authorityKey]), pair.Leaf))
 	return nil
+}
+
+// reportNotYetValid only logs. Two replicas with different clocks could otherwise keep replacing each
+// other's certificate.
+func (r *Renewer) reportNotYetValid(chain []*x509.Certificate) {
+	for _, c := range chain {
+		if r.now().Before(c.NotBefore) {
+			r.Log.Error(nil, "webhook certificate not yet valid, so the API server may refuse new Pods: "+
+				"correct the machines' clocks, and then delete the Secret, or renew it if it is your own",
+				"secret", r.Secret, "validFrom", c.NotBefore)
+			return
+		}
+	}
 }
 
 // Issue issues or renews a certificate for a server that reads the Secret itself. It returns the

@@ -2,10 +2,12 @@ package certificates
 
 import (
 	"crypto/x509"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-logr/logr"
+	"github.com/go-logr/logr/funcr"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -260,4 +262,35 @@ func TestClientsTrustARedisNodeForFiveYearsAfterItsStart(t *testing.T) {
 	if n := len(parseBundle(authorities)); n > 3 {
 		t.Errorf("clients trust %d authorities", n)
 	}
+}
+
+func TestACertificateFromTheFutureIsReportedUntilItsSecretIsDeleted(t *testing.T) {
+	w := newWorld(t, false)
+	w.refresh()
+	version := w.secret().ResourceVersion
+	w.now = w.now.Add(-48 * time.Hour) // an operator has corrected the clock
+	reports := func() bool {
+		var log strings.Builder
+		for _, r := range w.replicas {
+			r.Log = funcr.New(func(_, line string) { log.WriteString(line) }, funcr.Options{})
+			if err := r.refresh(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return strings.Contains(log.String(), "webhook certificate not yet valid")
+	}
+	if !reports() || w.secret().ResourceVersion != version {
+		t.Fatal("want an error in the log, and the same Secret")
+	}
+
+	if err := w.client.Delete(t.Context(), w.secret()); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if reports() {
+			t.Error("the log reports the new certificate too")
+		}
+		w.now = w.now.Add(defaultInterval)
+	}
+	w.check()
 }
