@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -100,6 +101,15 @@ func (o *adoptOptions) readCluster(ctx context.Context, name workloadName) (f ad
 		if err != nil {
 			f.Unread = append(f.Unread, err)
 		}
+	}
+
+	w, _ := advice.AsWorkload(f.Workload)
+	accounts := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
+	switch account, err := k.Object(ctx, accounts, namespace, adopt.AccountOf(w.Template.Spec)); {
+	case err == nil:
+		f.Beside = append(f.Beside, account)
+	case !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err): // few accounts are hooks, so a refusal is no news
+		f.Unread = append(f.Unread, err)
 	}
 
 	f.Minor = k.Minor(ctx)

@@ -13,8 +13,7 @@ func (p *planner) warnAboutHookAccount() {
 	if hookOf(p.Workload) != "" { // the upgrade replaces these Pods together with their account
 		return
 	}
-	spec := p.today.Template.Spec
-	name := cmp.Or(spec.ServiceAccountName, spec.DeprecatedServiceAccount, "default")
+	name := AccountOf(p.today.Template.Spec)
 	for _, account := range all[*corev1.ServiceAccount](p.Beside) {
 		if tool := hookOf(account); tool != "" && account.Name == name {
 			p.warn("ServiceAccount %s is a hook of %s, so an upgrade may replace it, and running sidecars then cannot "+
@@ -22,6 +21,11 @@ func (p *planner) warnAboutHookAccount() {
 			return
 		}
 	}
+}
+
+// AccountOf returns the name of a Pod's ServiceAccount, which [Decide] looks for in Facts.Beside.
+func AccountOf(spec corev1.PodSpec) string {
+	return cmp.Or(spec.ServiceAccountName, spec.DeprecatedServiceAccount, "default")
 }
 
 // hookOf names the tool that treats an object as a hook, or returns an empty string.

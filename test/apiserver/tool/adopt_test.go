@@ -107,6 +107,19 @@ var _ = Describe("podlease adopt", func() {
 		Expect(template.Annotations).To(Equal(map[string]string{"team": "shop"}))
 	}, SpecTimeout(timeout))
 
+	It("warns about a ServiceAccount that is a hook", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "adopt-hook")
+		Expect(admin.CoreV1().ServiceAccounts(ns).Create(ctx, &corev1.ServiceAccount{
+			ObjectMeta: metav1.ObjectMeta{Name: "shop", Annotations: map[string]string{"helm.sh/hook": "pre-upgrade"}},
+		}, metav1.CreateOptions{})).Error().NotTo(HaveOccurred())
+		createDeployment(ctx, ns, "orders", func(d *appsv1.Deployment) {
+			withCommand(d)
+			d.Spec.Template.Spec.ServiceAccountName = "shop"
+		})
+		plan := adoptionOf(podlease(ctx, "adopt", "-n", ns, "deployment/orders", "-o=json"))
+		Expect(plan.Warnings).To(ContainElement(ContainSubstring("ServiceAccount shop is a hook of Helm")))
+	}, SpecTimeout(timeout))
+
 	It("names a LimitRange that would refuse the forwarder", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "adopt-limits")
 		createDeployment(ctx, ns, "orders", withCommand)
