@@ -7,9 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"slices"
@@ -20,7 +18,7 @@ import (
 )
 
 var (
-	runMutants = flag.Bool("mutants", false, "build each mutant of the table, and check that its test fails")
+	runMutants = flag.Bool("mutants", false, "build the mutants of the table, and check that their tests fail")
 	mutantName = flag.String("mutant", "", "run only the mutants whose name matches this regular expression")
 	harm       = flag.String("mutant.harm", "", "for TestKillRate: a regular expression for the expected failure")
 )
@@ -42,54 +40,23 @@ type mutant struct {
 // edit is a change of one file of this package, or of another one.
 type edit struct{ file, old, new string }
 
-// overlay writes the changed files, and the overlay file that makes the go command use them.
-func (m mutant) overlay(dir string) (string, error) {
-	replace, err := withoutDriverTests()
-	if err != nil {
-		return "", err
+func allEdits() mutation.Mutants {
+	all := mutation.Mutants{}
+	for _, m := range slices.Concat(mutants, candidateMutants) {
+		for _, e := range m.edits {
+			all[m.name] = append(all[m.name], mutation.Edit{File: e.file, Old: e.old, New: e.new})
+		}
 	}
-	var edits []mutation.Edit
-	for _, e := range m.edits {
-		edits = append(edits, mutation.Edit{File: e.file, Old: e.old, New: e.new})
-	}
-	return mutation.Overlay(dir, replace, edits...)
+	return all
 }
 
-// withoutDriverTests hides the tests of the public API. They link a Redis client, which doubles the
-// build time of a mutant.
-func withoutDriverTests() (map[string]string, error) {
-	replace := map[string]string{}
-	files, err := filepath.Glob("*_test.go")
-	for _, f := range files {
-		text, err := os.ReadFile(f)
-		if err != nil {
-			return nil, err
-		}
-		path, err := filepath.Abs(f)
-		if err != nil {
-			return nil, err
-		}
-		clause := []byte("package redlock_test\n")
-		if bytes.HasPrefix(text, clause) || bytes.Contains(text, append([]byte("\n"), clause...)) {
-			replace[path] = "" // as if it did not exist
-		}
-	}
-	return replace, err
-}
-
-// run runs the test on the changed source, and returns the line that reports the failure, or
-// the rate of kills.
-func (m mutant) run(ctx context.Context, dir string) (string, error) {
-	overlay, err := m.overlay(dir)
-	if err != nil {
-		return "", err
-	}
-	args := []string{"test", "-count=1", "-vet=off", "-overlay", overlay, cmp.Or(m.pkg, "."),
-		"-run", "^" + cmp.Or(m.test, "TestKillRate") + "$"}
+// run runs the mutant's test, and returns the line that reports the failure, or the rate of kills.
+func (m mutant) run(ctx context.Context, tests mutation.Program) (string, error) {
+	args := []string{"-test.run=^" + cmp.Or(m.test, "TestKillRate") + "$"}
 	if m.test == "" {
-		args = append(args, "-v", "-sim.world="+m.world, "-mutant.harm="+m.harm)
+		args = append(args, "-test.v", "-sim.world="+m.world, "-mutant.harm="+m.harm)
 	}
-	out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
+	out, err := tests.Run(ctx, m.name, args...)
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		return "", err
 	}
@@ -131,30 +98,30 @@ func TestKillRate(t *testing.T) {
 }
 
 // TestMutantsFit checks that the source still contains the text that each mutant replaces.
-func TestMutantsFit(t *testing.T) {
-	for _, m := range slices.Concat(mutants, candidateMutants) {
-		if _, err := m.overlay(t.TempDir()); err != nil {
-			t.Errorf("%s: %v", m.name, err)
-		}
-	}
-}
+func TestMutantsFit(t *testing.T) { allEdits().Overlay(t) }
 
 // TestMutantsDie breaks each rule on purpose, and checks that a test fails. A test that passes on a
 // mutant proves nothing about the rule.
 func TestMutantsDie(t *testing.T) {
 	if !*runMutants {
-		t.Skip("runs with -mutants: it builds each mutant")
+		t.Skip("runs with -mutants: it builds the tests again")
 	}
 	t.Parallel()
+	programs := map[string]mutation.Program{} // by package
 	only := regexp.MustCompile(*mutantName)
 	for _, m := range slices.Concat(mutants, candidateMutants) {
 		if !only.MatchString(m.name) {
 			continue
 		}
+		tests, built := programs[m.pkg]
+		if !built {
+			tests = allEdits().Build(t, cmp.Or(m.pkg, "."))
+			programs[m.pkg] = tests
+		}
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
-			notice, err := m.run(t.Context(), t.TempDir())
+			notice, err := m.run(t.Context(), tests)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -3,8 +3,6 @@ package podsim_test
 import (
 	"flag"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
@@ -40,31 +38,21 @@ func edit(file, old, replacement string) mutation.Edit {
 	return mutation.Edit{File: "../../" + file, Old: old, New: replacement}
 }
 
-// overlay returns the file with which one build has all mutants.
-func overlay(t *testing.T) string {
-	t.Helper()
-	edits := map[string]mutation.Edit{}
+func allEdits() mutation.Mutants {
+	all := mutation.Mutants{}
 	for _, m := range mutants() {
-		edits[m.name] = m.edit
+		all[m.name] = []mutation.Edit{m.edit}
 	}
-	path, err := mutation.OverlayAll(t.TempDir(), edits)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return all
 }
 
-func TestMutantsFit(t *testing.T) { overlay(t) }
+func TestMutantsFit(t *testing.T) { allEdits().Overlay(t) }
 
 func TestMutantsDie(t *testing.T) {
 	if !*runMutants {
 		t.Skip("runs with -mutants: it builds this package again")
 	}
-	program := filepath.Join(t.TempDir(), "mutants")
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay(t), "-o", program)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the mutants: %v\n%s", err, out)
-	}
+	program := allEdits().Build(t, ".")
 	only := regexp.MustCompile(*mutantName)
 	for _, m := range mutants() {
 		if only.MatchString(m.name) {
@@ -73,14 +61,13 @@ func TestMutantsDie(t *testing.T) {
 	}
 }
 
-func (m mutant) mustDie(t *testing.T, program string) {
+func (m mutant) mustDie(t *testing.T, program mutation.Program) {
 	t.Helper()
 	t.Parallel()
-	run := exec.CommandContext(t.Context(), program, append([]string{
+	// The program fails if it kills the mutant.
+	out, _ := program.Run(t.Context(), m.name, append([]string{
 		"-test.v", "-sim.harm=" + m.harm, fmt.Sprint("-sim.seeds=", killSeeds), fmt.Sprint("-sim.failures=", minKills),
 	}, m.in...)...)
-	run.Env = append(run.Environ(), mutation.Variable+"="+m.name)
-	out, _ := run.CombinedOutput() // it fails if it kills the mutant
 	rate := regexp.MustCompile(`(\d+) of \d+ seeds have failed`).FindSubmatch(out)
 	if rate == nil {
 		t.Fatalf("no result:\n%.2000s", out)

@@ -1,58 +1,145 @@
-// Package mutation lets a test run the go command on a changed copy of the source.
+// Package mutation builds the tests of a package once, with all its mutants. A function that a mutant
+// changes gets a second body, and an environment variable selects the mutant of a run.
 package mutation
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"testing"
 )
 
-// Edit replaces a text in a file. The text must occur exactly once.
+// variable has the name of the selected mutant.
+const variable = "PODLEASE_MUTANT"
+
+// Edit replaces a text in the body of a function. The text must occur exactly once in its file.
 type Edit struct{ File, Old, New string }
 
-func (e Edit) apply(text string) (string, error) {
-	if n := strings.Count(text, e.Old); n != 1 {
-		return "", fmt.Errorf("%s contains this text %d times, want once: update the table of mutants\n%s", e.File, n, e.Old)
+// Mutants has the edits of each mutant, by its name.
+type Mutants map[string][]Edit
+
+// Program is the tests of a package with all mutants.
+type Program struct{ path, dir string }
+
+// Build compiles the tests of the package in dir.
+func (all Mutants) Build(t *testing.T, dir string) Program {
+	t.Helper()
+	p := Program{filepath.Join(t.TempDir(), "mutants"), dir}
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", all.Overlay(t), "-o", p.path, dir)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the mutants: %v\n%s", err, out)
 	}
-	return strings.Replace(text, e.Old, e.New, 1), nil
+	return p
 }
 
-// Overlay writes the changed files to dir, and returns the file for the flag -overlay of the go
-// command. replaced has further entries of that file, by absolute path. It may be nil.
-func Overlay(dir string, replaced map[string]string, edits ...Edit) (string, error) {
-	replace := map[string]string{}
-	maps.Copy(replace, replaced)
-	for i, e := range edits {
-		path, err := filepath.Abs(e.File)
-		if err != nil {
-			return "", err
-		}
-		source := path
-		if replace[path] != "" {
-			source = replace[path] // a second edit of the file
-		}
-		text, err := os.ReadFile(source)
-		if err != nil {
-			return "", err
-		}
+// Run runs the tests with the edits of one mutant.
+func (p Program) Run(ctx context.Context, mutant string, args ...string) (output []byte, err error) {
+	run := exec.CommandContext(ctx, p.path, args...)
+	run.Dir = p.dir
+	run.Env = append(run.Environ(), variable+"="+mutant)
+	return run.CombinedOutput()
+}
 
-		broken, err := e.apply(string(text))
-		if err != nil {
-			return "", err
-		}
-		replace[path] = filepath.Join(dir, fmt.Sprintf("%d-%s", i, filepath.Base(e.File)))
-		if err := os.WriteFile(replace[path], []byte(broken), 0o600); err != nil {
-			return "", err
-		}
-	}
-
-	content, err := json.Marshal(struct{ Replace map[string]string }{replace})
+// Overlay returns the file for the flag -overlay of the go command. The test fails if an edit does not
+// fit the source.
+func (all Mutants) Overlay(t *testing.T) string {
+	t.Helper()
+	texts, err := all.changedFiles()
 	if err != nil {
-		return "", err
+		t.Fatal(err)
 	}
-	path := filepath.Join(dir, "overlay.json")
-	return path, os.WriteFile(path, content, 0o600)
+
+	write := func(text string) string {
+		path := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	replace := map[string]string{}
+	for path, text := range texts {
+		replace[path] = write(text)
+	}
+	overlay, err := json.Marshal(struct{ Replace map[string]string }{replace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return write(string(overlay))
+}
+
+// changedFiles returns the new text of each file, by its path.
+func (all Mutants) changedFiles() (map[string]string, error) {
+	texts := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		bodies := map[function]string{}
+		for _, e := range all[name] {
+			f, err := e.function()
+			if err != nil {
+				return nil, fmt.Errorf("mutant %q: %w", name, err)
+			}
+			bodies[f] = strings.Replace(cmp.Or(bodies[f], f.body), e.Old, e.New, 1)
+		}
+
+		for f, body := range bodies {
+			if !f.hasResults {
+				body = "{\n" + body + "\nreturn\n}"
+			}
+			selectable := fmt.Sprintf("%s\nif selectedMutant == %q %s\n", f.head, name, body)
+			texts[f.file] = strings.Replace(cmp.Or(texts[f.file], f.source), f.head, selectable, 1)
+			texts[filepath.Join(filepath.Dir(f.file), "selectedmutant.go")] = fmt.Sprintf(
+				"package %s\n\nimport \"os\"\n\nvar selectedMutant = os.Getenv(%q)\n", f.pkg, variable)
+		}
+	}
+	return texts, nil
+}
+
+// function is a function of the unchanged source. Both head and body have its opening brace.
+type function struct {
+	file, source, pkg string
+	head, body        string
+	hasResults        bool
+}
+
+// function finds the function that the edit changes.
+func (e Edit) function() (function, error) {
+	content, err := os.ReadFile(e.File)
+	if err != nil {
+		return function{}, err
+	}
+	source := string(content)
+	if n := strings.Count(source, e.Old); n != 1 {
+		return function{}, fmt.Errorf("%s contains this text %d times, want once: update the table of mutants\n%s",
+			e.File, n, e.Old)
+	}
+
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, e.File, source, parser.SkipObjectResolution)
+	if err != nil {
+		return function{}, err
+	}
+	offset := files.File(file.Pos()).Offset
+	for _, d := range file.Decls {
+		f, ok := d.(*ast.FuncDecl)
+		if !ok {
+			continue
+		}
+		brace := offset(f.Body.Lbrace)
+		if body := source[brace:offset(f.End())]; strings.Contains(body, e.Old) {
+			return function{
+				file: e.File, source: source, pkg: file.Name.Name,
+				head: source[offset(f.Pos()) : brace+1], body: body, hasResults: f.Type.Results != nil,
+			}, nil
+		}
+	}
+	return function{}, fmt.Errorf("%s: this text is not within one function: choose another one\n%s", e.File, e.Old)
 }
