@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"time"
+
+	"github.com/podlease/podlease/internal/testkit/accept"
 )
 
 // delayRandomly starts a proxy for a server. It delays the data to the server by a random time. The
@@ -17,15 +19,7 @@ func delayRandomly(r *resources, target string, limit time.Duration) string {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r.Cleanup(func() { cancel(); _ = listener.Close() })
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return // closed
-			}
-			go forward(ctx, client, target, limit)
-		}
-	}()
+	go accept.Each(listener, func(client net.Conn) { go forward(ctx, client, target, limit) })
 	return listener.Addr().String()
 }
 

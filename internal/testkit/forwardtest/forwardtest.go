@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/forwarder/spec"
+	"github.com/podlease/podlease/internal/testkit/accept"
 	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
 )
@@ -151,11 +152,7 @@ func Serve(tb sidecartest.TB, address string, handle func(*net.TCPConn)) {
 		tb.Fatalf("forwardtest: %v", err)
 	}
 	tb.Cleanup(func() { _ = ln.Close() })
-	go func() {
-		for conn, err := ln.AcceptTCP(); err == nil; conn, err = ln.AcceptTCP() {
-			go handle(conn)
-		}
-	}()
+	go accept.Each(ln, func(conn net.Conn) { go handle(conn.(*net.TCPConn)) })
 }
 
 // Dial connects to the address. The connection fails after two minutes.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/podlease/podlease/internal/testkit/accept"
 )
 
 // TB is the part of testing.TB that a link needs.
@@ -147,13 +149,7 @@ func (l *Link) each(do func(*pair)) {
 }
 
 func (l *Link) accept() {
-	for {
-		client, err := l.listener.Accept()
-		if err != nil {
-			return // the test has ended
-		}
-		l.running.Go(func() { l.serve(client) })
-	}
+	accept.Each(l.listener, func(client net.Conn) { l.running.Go(func() { l.serve(client) }) })
 }
 
 func (l *Link) serve(client net.Conn) {

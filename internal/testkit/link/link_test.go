@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/podlease/podlease/internal/testkit/accept"
 	"github.com/podlease/podlease/internal/testkit/link"
 )
 
@@ -19,15 +20,7 @@ func echo(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() { _, _ = io.Copy(c, c) }()
-		}
-	}()
+	go accept.Each(l, func(c net.Conn) { go func() { _, _ = io.Copy(c, c) }() })
 	return l.Addr().String()
 }
 

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/podlease/podlease/internal/testkit/accept"
 )
 
 // fakeServer speaks enough of the Redis protocol to send replies that a real server does not send
@@ -43,16 +45,12 @@ func (f *fakeServer) close() {
 }
 
 func (f *fakeServer) accept() {
-	for {
-		conn, err := f.listener.Accept()
-		if err != nil {
-			return
-		}
+	accept.Each(f.listener, func(conn net.Conn) {
 		f.mu.Lock()
 		f.open = append(f.open, conn)
 		f.mu.Unlock()
 		go f.serve(conn)
-	}
+	})
 }
 
 func (f *fakeServer) serve(conn net.Conn) {

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/testkit/accept"
 	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -36,19 +37,9 @@ func newFakeService() *fakeService {
 	l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	Expect(err).NotTo(HaveOccurred())
 	s := &fakeService{listener: l}
-	go s.serve()
+	go accept.Each(l, func(c net.Conn) { go s.forward(c) })
 	DeferCleanup(l.Close)
 	return s
-}
-
-func (s *fakeService) serve() {
-	for {
-		c, err := s.listener.Accept()
-		if err != nil {
-			return
-		}
-		go s.forward(c)
-	}
 }
 
 func (s *fakeService) forward(client net.Conn) {
@@ -129,6 +120,9 @@ func launchReplica(token string, flags ...string) *replica {
 	}, flags...)
 	cmd := exec.CommandContext(context.Background(), program, args...)
 	cmd.Env = []string{"GOMEMLIMIT=64MiB"} // as in the chart
+	if len(replicas)%2 == 0 {              // so both kinds issue certificates, serve the webhooks and lead
+		cmd.Env = append(cmd.Env, "GODEBUG=fips140=only")
+	}
 	var err error
 	r.process, err = child.Start(cmd)
 	Expect(err).NotTo(HaveOccurred())

@@ -68,7 +68,7 @@ func pair() (active, standby *forwardtest.Pod) {
 func echo(conn *net.TCPConn) {
 	defer conn.Close()
 	_, _ = io.WriteString(conn, conn.LocalAddr().(*net.TCPAddr).IP.String())
-	_, _ = io.Copy(conn, conn)
+	_, _ = io.Copy(conn, struct{ io.Reader }{conn}) // otherwise Go splices, with two more files for each connection
 }
 
 func connect(pod *forwardtest.Pod) *net.TCPConn {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/testkit/accept"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/forwardtest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -61,12 +62,10 @@ var _ = Describe("New connections", func() {
 			Expect(waiting[i].CloseWrite()).To(Succeed())
 		}
 		ln := listenWithQueue(active.Addr(workload.Port.App), 2)
-		go func() {
-			for conn, err := ln.AcceptTCP(); err == nil; conn, err = ln.AcceptTCP() {
-				time.Sleep(5 * time.Millisecond)
-				echo(conn)
-			}
-		}()
+		go accept.Each(ln, func(conn net.Conn) {
+			time.Sleep(5 * time.Millisecond)
+			echo(conn.(*net.TCPConn))
+		})
 		for _, conn := range waiting {
 			Expect(io.ReadAll(conn)).To(BeEquivalentTo(firstIP + "ping"))
 		}
