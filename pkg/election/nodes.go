@@ -41,15 +41,15 @@ func (w *nodeWatch) quorumEvent(nodes []redlock.NodeStatus, since time.Duration,
 	if since >= 0 {
 		silence = min(since, silence)
 	}
-	patience := w.quorumPatience(holding)
+	limit := w.quorumSilenceLimit(holding)
 	quorum := redlock.Quorum(len(nodes))
 	size := len(nodes)
 	switch {
-	case !w.quorumLost && silence > patience:
+	case !w.quorumLost && silence > limit:
 		w.quorumLost = true
 		text := fmt.Sprintf("fewer than %d of %d Redis nodes answer", quorum, size) + failures(nodes)
 		return []Event{{Kind: RedisQuorumLost, Message: text}}
-	case w.quorumLost && since >= 0 && since <= patience:
+	case w.quorumLost && since >= 0 && since <= limit:
 		w.quorumLost = false
 		text := fmt.Sprintf("at least %d of %d Redis nodes answer again", quorum, size)
 		return []Event{{Kind: RedisQuorumRegained, Message: text}}
@@ -89,9 +89,9 @@ func cut(s string, limit int) string {
 // are missing.
 const firstQuorum = 20 * time.Second
 
-// quorumPatience is how long a quorum may be silent before an event reports it. A holder asks the
+// quorumSilenceLimit is how long a quorum may be silent before an event reports it. A holder asks the
 // nodes at each renewal, a standby once a TTL.
-func (w *nodeWatch) quorumPatience(holding bool) time.Duration {
+func (w *nodeWatch) quorumSilenceLimit(holding bool) time.Duration {
 	if !w.seenQuorum {
 		return firstQuorum
 	}

@@ -22,11 +22,11 @@ type attempt struct {
 	// releasedBy is the token of the holder whose release started the attempt. Until the release
 	// reaches a node, that node still refuses the attempt (rule 15).
 	releasedBy string
-	// patient says that the attempt still waits for late replies, and for nodes that the release
+	// awaitsLate says that the attempt still waits for late replies, and for nodes that the release
 	// has not reached.
-	patient      bool
-	patientUntil time.Duration
-	retryAt      time.Duration // when nodes that have not answered are asked again
+	awaitsLate      bool
+	awaitsLateUntil time.Duration
+	retryAt         time.Duration // when nodes that have not answered are asked again
 }
 
 // contend starts an attempt. A proposal for a fencing token needs the clocks of a quorum. If they
@@ -61,11 +61,11 @@ func (m *lockStateMachine) beginAttempt(now time.Duration, why cause) bool {
 
 	m.token = m.newToken()
 	m.attempt = attempt{
-		takesBegan: now, first: m.firstNode(now), releasedBy: m.standby.releasedBy, patient: true,
+		takesBegan: now, first: m.firstNode(now), releasedBy: m.standby.releasedBy, awaitsLate: true,
 		retryAt: now + opt.NodeTimeout, decisive: !m.listening,
 		// The old holder releases at all nodes at once. After a few round trips, a node that still
 		// has its key did not get the release.
-		patientUntil: now + min(opt.NodeTimeout, 4*m.servers.roundTrip()+time.Millisecond),
+		awaitsLateUntil: now + min(opt.NodeTimeout, 4*m.servers.roundTrip()+time.Millisecond),
 	}
 	m.standby.forgetRelease()
 	m.become(stateContending, why)
@@ -106,7 +106,7 @@ func (m *lockStateMachine) decideFirst(now time.Duration) bool {
 	switch {
 	case first.take.pending:
 		return false
-	case m.refusalOutdated(&first.take) && !m.dueElseWake(now, a.patientUntil):
+	case m.refusalOutdated(&first.take) && !m.dueElseWake(now, a.awaitsLateUntil):
 		return false // the node's release notice makes the attempt ask it again
 	case refused && m.isRival(now, first):
 		m.expectHolder(now, first)
@@ -192,8 +192,8 @@ func (m *lockStateMachine) decideContending(now time.Duration) bool {
 		return m.withdraw(now, "other candidates have the votes")
 	case !m.missesVotes():
 		return false // each pending take ends in a reply or an error, so this needs no timer
-	case a.patient && m.dueElseWake(now, a.patientUntil):
-		m.losePatience(now)
+	case a.awaitsLate && m.dueElseWake(now, a.awaitsLateUntil):
+		m.stopAwaitingLate(now)
 	case m.dueElseWake(now, m.attemptEnds()):
 		return m.withdraw(now, "no reply from a quorum in time")
 	case m.dueElseWake(now, a.retryAt):
@@ -223,11 +223,11 @@ func (m *lockStateMachine) missesVotes() bool {
 	}) > 0
 }
 
-// losePatience stops waiting for late replies. It asks the nodes that still had the old holder's
+// stopAwaitingLate stops waiting for late replies. It asks the nodes that still had the old holder's
 // key once more, because their release notices may be lost. Otherwise the next attempt would start
 // only when that key expires.
-func (m *lockStateMachine) losePatience(now time.Duration) {
-	m.attempt.patient = false
+func (m *lockStateMachine) stopAwaitingLate(now time.Duration) {
+	m.attempt.awaitsLate = false
 	for i := range m.nodes {
 		if r := m.nodes[i].take.refuser(); r != "" && r == m.attempt.releasedBy {
 			m.askAgain(now, i)
@@ -265,7 +265,7 @@ func (m *lockStateMachine) possibleVotes(now time.Duration) int {
 		case t.outcome == noReply:
 			// Waiting costs nothing without a rival. With one, this attempt's votes block it, so the
 			// attempt waits only if it is decisive, or for a quick node.
-			replyLikely := m.attempt.patient && t.err == nil && !m.servers.slow(i)
+			replyLikely := m.attempt.awaitsLate && t.err == nil && !m.servers.slow(i)
 			if !rival || m.awaits(i) || replyLikely {
 				votes++
 			}
@@ -303,7 +303,7 @@ func (m *lockStateMachine) isRival(now time.Duration, node *nodeView) bool {
 // refusalOutdated reports whether a node refused because of the old holder's key. The release of that key
 // may still be on its way (rule 15).
 func (m *lockStateMachine) refusalOutdated(t *take) bool {
-	return m.attempt.patient && t.outcome == Held && t.refusedBy != "" && t.refusedBy == m.attempt.releasedBy
+	return m.attempt.awaitsLate && t.outcome == Held && t.refusedBy != "" && t.refusedBy == m.attempt.releasedBy
 }
 
 // wantsToKnowHolder reports whether the attempt waits for more replies although it cannot win. They
@@ -314,7 +314,7 @@ func (m *lockStateMachine) wantsToKnowHolder(now time.Duration) bool {
 	if _, nodes := m.topRefuser(); nodes >= m.ballot.quorum {
 		return false
 	}
-	harmless := (m.attempt.patient || m.once) && m.ballot.validVotes(now) == 0
+	harmless := (m.attempt.awaitsLate || m.once) && m.ballot.validVotes(now) == 0
 	for i := range m.nodes {
 		t := &m.nodes[i].take
 		firstReplyDue := t.pending && t.outcome == noReply

@@ -374,9 +374,9 @@ func (c *course) key() [2]uint64 {
 		m := &e.stateMachine
 		b, a, r := &m.ballot, &m.attempt, &m.renewal
 		w.put(int(m.state), e.attempts, b.quorum)
-		w.flags(e.frozen, b.wasHolding, b.dead, a.patient, r.keeping, r.running, e.over != "" && e.over == m.token)
+		w.flags(e.frozen, b.wasHolding, b.dead, a.awaitsLate, r.keeping, r.running, e.over != "" && e.over == m.token)
 		w.token(m.token)
-		w.time(a.takesBegan, a.patientUntil, a.retryAt, r.nextAt, r.began)
+		w.time(a.takesBegan, a.awaitsLateUntil, a.retryAt, r.nextAt, r.began)
 		w.fence(b.proposal)
 		w.fence(e.servers.fences["fence"])
 	}

@@ -21,7 +21,7 @@ import (
 func timeToStop(times timing.Times, server bool) string {
 	permit := term.Until(time.Second, times.StopBudget)
 	permit.Forwards = server
-	m := stopping.New(stopping.Settings{Stop: syscall.SIGTERM, Patience: 50 * time.Millisecond})
+	m := stopping.New(stopping.Settings{Stop: syscall.SIGTERM, SignalDelay: 50 * time.Millisecond})
 	event := stopping.Event{Orders: []stopping.Order{{Schedule: permit.Schedule()}}}
 	var signalled time.Duration
 	for now := time.Duration(0); ; now, event = m.Wake(), (stopping.Event{}) {

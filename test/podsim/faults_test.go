@@ -85,7 +85,7 @@ func faults() []fault {
 		}},
 		{"podlease exec freezes for long", 4, func(p *pod) {
 			if p.guard != nil {
-				p.guard.freeze(4 * permits.Patience(p.times.TTL))
+				p.guard.freeze(4 * permits.SilenceLimit(p.times.TTL))
 			}
 		}},
 		{"the keeper freezes for long", 2, func(p *pod) {

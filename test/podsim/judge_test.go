@@ -46,7 +46,7 @@ func (c *command) watch() {
 
 // excused reports whether podlease exec cannot kill the command.
 func (c *command) excused() bool {
-	unheard := max(c.unheardAt, c.keeper.guardedAt) > c.exitedAt-permits.Patience(c.times.TTL)
+	unheard := max(c.unheardAt, c.keeper.guardedAt) > c.exitedAt-permits.SilenceLimit(c.times.TTL)
 	return c.now < c.keeper.guardedAt || c.unkillable && !c.main && unheard
 }
 
@@ -126,8 +126,8 @@ func (p *pod) judgeDelays() {
 	if !p.mode.hasExec() {
 		return
 	}
-	patience := permits.Patience(p.times.TTL)
-	if acts, _ := p.acts(); acts || !p.undisturbed(p.idleSince-patience) || p.now < p.unconfirmedAt+patience {
+	silenceLimit := permits.SilenceLimit(p.times.TTL)
+	if acts, _ := p.acts(); acts || !p.undisturbed(p.idleSince-silenceLimit) || p.now < p.unconfirmedAt+silenceLimit {
 		p.idleSince = p.now
 	}
 	if p.sidecar.stateMachine.Phase() != candidate.Stopping {
@@ -169,7 +169,7 @@ func (w *world) recovery() time.Duration {
 	for _, p := range w.pods {
 		rest = max(rest, s<<min(p.sidecar.failures, 9))
 	}
-	return w.times.TTL + permits.Patience(w.times.TTL) + w.grace + 2*w.times.StopBudget + 2*maxRestart + 2*s + rest
+	return w.times.TTL + permits.SilenceLimit(w.times.TTL) + w.grace + 2*w.times.StopBudget + 2*maxRestart + 2*s + rest
 }
 
 // judgeProgress checks that a Pod works within that time, and keeps working. Its only help is one

@@ -34,7 +34,7 @@ type keeper struct {
 func (g *guardProcess) startKeeper(first stopping.Order) *keeper {
 	k := &keeper{
 		guard: g, reporter: g.client.Contact().Reporter, orders: []stopping.Order{first},
-		stateMachine: stopping.New(stopping.Settings{Stop: syscall.SIGTERM, Patience: pick(g.world, 0, 50*ms)}),
+		stateMachine: stopping.New(stopping.Settings{Stop: syscall.SIGTERM, SignalDelay: pick(g.world, 0, 50*ms)}),
 	}
 	k.process, g.pod.keeper = g.newProcess(keeperName, k.ended), k
 	k.reporter.HTTP = &http.Client{Transport: k.process}

@@ -32,8 +32,8 @@ func bystanderProgram() string {
 	return path
 }
 
-// bystanderPatience is how long the keeper delays a signal, so that the bystander can get it too.
-func bystanderPatience() time.Duration {
+// signalDelay is how long the keeper delays a signal, so that the bystander can get it too.
+func signalDelay() time.Duration {
 	if bystanderProgram() == "" {
 		return 0
 	}

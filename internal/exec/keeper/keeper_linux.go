@@ -96,7 +96,7 @@ func (k *keeper) run(l launch) error {
 		return err
 	}
 
-	stateMachine := stopping.New(stopping.Settings{Stop: k.Stop, Patience: bystanderPatience()})
+	stateMachine := stopping.New(stopping.Settings{Stop: k.Stop, SignalDelay: signalDelay()})
 	var reported status
 	for {
 		started := k.status.PID != 0

@@ -82,8 +82,8 @@ type Effect struct {
 type Settings struct {
 	// Stop is the signal that ends a term.
 	Stop syscall.Signal
-	// Patience is how long a signal waits, in case a supervisor is signalling all processes.
-	Patience time.Duration
+	// SignalDelay is how long a signal waits, in case a supervisor is signalling all processes.
+	SignalDelay time.Duration
 }
 
 // stopSignal says how far the command has been asked to exit.
@@ -99,7 +99,7 @@ const (
 // waitingSignal has not reached the command yet.
 type waitingSignal struct {
 	sig    syscall.Signal
-	due    time.Duration // the end of Settings.Patience
+	due    time.Duration // the end of Settings.SignalDelay
 	idleBy time.Duration // until then, it also waits for Idle
 }
 
@@ -192,7 +192,7 @@ func (m *StateMachine) record(e Event) {
 		m.restSignalled = false
 	}
 	if e.Signalled { // a supervisor may be about to signal the other processes too
-		m.signalRestAt += m.Patience
+		m.signalRestAt += m.SignalDelay
 	}
 }
 
@@ -255,7 +255,7 @@ func (m *StateMachine) enqueue(sig syscall.Signal, exits bool) {
 	if slices.ContainsFunc(m.waiting, func(w waitingSignal) bool { return w.sig == sig && w.idleBy > m.now }) {
 		return // the kernel merges pending signals too
 	}
-	w := waitingSignal{sig: sig, due: m.now + min(m.Patience, (s.Kill-m.now)/10)}
+	w := waitingSignal{sig: sig, due: m.now + min(m.SignalDelay, (s.Kill-m.now)/10)}
 	if exits {
 		// The signal waits for the open connections (rule 25). After the end of the term, that wait counts from the end.
 		forwarderWait := s.Signal - s.Refuse

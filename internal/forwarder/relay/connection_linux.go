@@ -84,7 +84,7 @@ func (r *Relay) begin(c *connection) {
 	p := c.port
 	p.failure = nil
 	p.retryAt = 0
-	p.stalls = 0
+	p.fullDials = 0
 	p.stats.Waited += r.now - c.arrived
 	r.stateMachine.Serves(p.Name)
 	if c.route.Target == routing.App {

@@ -16,8 +16,8 @@ const (
 	// maxDials bounds the concurrent dials of a port to a peer. After a failure, only the oldest
 	// connection dials, once in each tick.
 	maxDials = 128
-	// maxStalls bounds how often the time for a dial to the app doubles, from one tick on.
-	maxStalls = 4
+	// maxFullDials bounds how often the time for a dial to the app doubles, from one tick on.
+	maxFullDials = 4
 )
 
 var (
@@ -101,7 +101,7 @@ func (r *Relay) dial(c *connection) error {
 // such a dial has failed, the next one sends the plain hello, because the peer may be too old for
 // Greeting.Hurry.
 func (r *Relay) mustHurry(c *connection) bool {
-	return !c.hurryFailed && r.now >= c.arrived+r.stateMachine.Patience()
+	return !c.hurryFailed && r.now >= c.arrived+r.stateMachine.HurryAfter()
 }
 
 // expireDial applies the time limits of a dial.
@@ -109,10 +109,10 @@ func (r *Relay) expireDial(c *connection) {
 	switch p := c.port; {
 	case c.route.Target == routing.App:
 		// The kernel drops a SYN while the app's queue is full, and would repeat it only after a second.
-		timeout := tick << p.stalls
+		timeout := tick << p.fullDials
 		if r.now >= c.since+timeout && c.server.state() == unix.BPF_TCP_SYN_SENT {
 			p.failure = errBusy
-			p.stalls = min(p.stalls+1, maxStalls)
+			p.fullDials = min(p.fullDials+1, maxFullDials)
 			r.requeue(c)
 		}
 	case r.now >= c.arrived+r.cfg.MaxWait, r.now >= c.since+dialTimeout && !c.greeted:

@@ -23,13 +23,13 @@ var errNoRoute = errors.New("no Pod with a forwarder is active: see podlease sta
 // port has the connections of one forwarded port.
 type port struct {
 	spec.Port
-	in       [phases]list.List // of *connection, the oldest first
-	greeting routing.Greeting  // for the present route
-	failure  error             // of the last dial on the present route
-	retryAt  time.Duration
-	stalls   int     // consecutive dials for which the app had no room
-	check    *socket // the dial of checkApp, or nil
-	stats    protocol.PortStats
+	in        [phases]list.List // of *connection, the oldest first
+	greeting  routing.Greeting  // for the present route
+	failure   error             // of the last dial on the present route
+	retryAt   time.Duration
+	fullDials int     // consecutive dials for which the app had no room
+	check     *socket // the dial of checkApp, or nil
+	stats     protocol.PortStats
 }
 
 // each returns the connections in these phases. The caller may close or move the present one.
@@ -151,7 +151,7 @@ func (r *Relay) expire(p *port) {
 	}
 
 	for c := range p.each(queued) {
-		if r.now >= c.arrived+r.stateMachine.Patience() {
+		if r.now >= c.arrived+r.stateMachine.HurryAfter() {
 			r.stateMachine.Hurry()
 		}
 		if r.now < c.arrived+r.cfg.MaxWait {

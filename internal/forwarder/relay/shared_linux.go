@@ -25,9 +25,9 @@ const (
 	// stoppingRetry replaces it while the command stops. The Pod refuses clients for this long after
 	// the app has closed its listener.
 	stoppingRetry = 10 * time.Millisecond
-	// inUsePatience is how long a port may be in use without a warning. A killed command needs a moment
+	// inUseWarnAfter is how long a port may be in use without a warning. A killed command needs a moment
 	// to end.
-	inUsePatience = 3 * time.Second
+	inUseWarnAfter = 3 * time.Second
 )
 
 // sharedPort is the app's port at one address of the Pod.
@@ -162,7 +162,7 @@ func (r *Relay) shareFailed(s *sharedPort, err error) {
 		s.retryAt = r.now + time.Minute // only a change of the Pod helps
 		advice = fmt.Sprintf("set the sysctl %s to \"%d\" in the Pod's securityContext, or %s",
 			spec.LowPortSysctl, s.port.App, advice)
-	case errors.Is(err, unix.EADDRINUSE) && r.now < s.failingSince+inUsePatience:
+	case errors.Is(err, unix.EADDRINUSE) && r.now < s.failingSince+inUseWarnAfter:
 		return
 	case errors.Is(err, unix.EADDRINUSE):
 		advice = "list the port on the container that listens there, and let the app set SO_REUSEADDR; or " + advice

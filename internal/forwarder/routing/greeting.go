@@ -35,7 +35,7 @@ func NewGreeting(term, port string) Greeting {
 	}
 }
 
-// Hurry replaces Hello if the client has waited for StateMachine.Patience. During a rollout, an
+// Hurry replaces Hello if the client has waited for StateMachine.HurryAfter. During a rollout, an
 // older forwarder rejects it.
 func (g Greeting) Hurry() string { return strings.Replace(g.Hello, "hello", "hurry", 1) }
 

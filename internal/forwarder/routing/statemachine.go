@@ -134,15 +134,15 @@ func (m *StateMachine) Waits(now time.Duration) {
 	}
 }
 
-// Patience returns how long a new connection waits for an app that may accept it already.
-func (m *StateMachine) Patience() time.Duration { return m.maxWait / 10 * 9 }
+// HurryAfter returns how long a new connection waits for an app that may accept it already.
+func (m *StateMachine) HurryAfter() time.Duration { return m.maxWait / 10 * 9 }
 
-// Hurry records that a new connection has waited for the time of Patience, here or in a standby.
+// Hurry records that a new connection has waited for the time of HurryAfter, here or in a standby.
 func (m *StateMachine) Hurry() { m.hurried = true }
 
 // awaitsInitialDelay reports whether new connections wait for the probe's initial delay.
 func (m *StateMachine) awaitsInitialDelay() bool {
-	return m.permit.Stage == protocol.Serving && !m.hurried && m.permit.WarmAt <= m.began+m.Patience()
+	return m.permit.Stage == protocol.Serving && !m.hurried && m.permit.WarmAt <= m.began+m.HurryAfter()
 }
 
 // Decide returns the decision at this time.
@@ -180,7 +180,7 @@ func (m *StateMachine) Decide(now time.Duration) Decision {
 			d.Route = Route{Peer, m.holder.IP, m.holder.Term}
 		}
 	// An app may become ready only through a request, so the wait for its probe has a limit.
-	case stage == protocol.Starting && waitsFor(m.began+m.Patience()),
+	case stage == protocol.Starting && waitsFor(m.began+m.HurryAfter()),
 		m.awaitsInitialDelay() && waitsFor(m.permit.WarmAt):
 		d.Route = Route{StartingApp, m.podIP, m.permit.Term}
 	case stage == protocol.Starting, stage == protocol.Serving:

@@ -17,8 +17,8 @@ const (
 	MaxSilence = 3 * time.Second
 )
 
-// Patience returns how long an actor with a permit may be silent. No permit lasts longer.
-func Patience(ttl time.Duration) time.Duration { return max(ttl, MaxSilence) }
+// SilenceLimit returns how long an actor with a permit may be silent. No permit lasts longer.
+func SilenceLimit(ttl time.Duration) time.Duration { return max(ttl, MaxSilence) }
 
 // Start names one start of a command. A program has one command at a time, and counts its starts.
 type Start struct {
@@ -68,7 +68,7 @@ type connection struct {
 func (c *Commands) Grant(now time.Duration, s Start) bool {
 	p := c.permitOf(now, s)
 	if p != nil && p.Number == s.Number {
-		p.until = now + Patience(c.TTL)
+		p.until = now + SilenceLimit(c.TTL)
 	}
 	return p != nil
 }

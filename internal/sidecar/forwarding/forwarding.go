@@ -114,16 +114,16 @@ func (f *Forwarder) Report() (report protocol.Report, up bool) {
 const (
 	// idleInterval is how often DelayConnections checks for open connections.
 	idleInterval = 5 * time.Millisecond
-	// portsInterval is how often AwaitPorts checks the forwarder's report. portsPatience is below the
+	// portsInterval is how often AwaitPorts checks the forwarder's report. portsTimeout is below the
 	// time limit of podlease exec, which then asks again.
 	portsInterval = time.Millisecond
-	portsPatience = 400 * time.Millisecond
+	portsTimeout  = 400 * time.Millisecond
 )
 
 // AwaitPorts returns nil when the command of this term can listen at its ports.
 func (f *Forwarder) AwaitPorts(ctx context.Context, term string) error {
 	free := func(time.Duration) bool { return f.permits.PortsFree(term) }
-	if !f.await(ctx, portsInterval, portsPatience, free) {
+	if !f.await(ctx, portsInterval, portsTimeout, free) {
 		return &election.RefusedError{Reason: "the forwarder has not left the app's ports: see the log of its container"}
 	}
 	return nil

@@ -332,7 +332,7 @@ func (p *Permits) Idle(now time.Duration) bool {
 // Obstacle says why the candidate must leave the lease to others. It is empty if there is no reason.
 func (p *Permits) Obstacle(now time.Duration) string {
 	switch active := p.sent.Permit.Term != ""; {
-	case active && now < p.heard+permits.Patience(p.ttl):
+	case active && now < p.heard+permits.SilenceLimit(p.ttl):
 		return ""
 	case !p.connected || p.heard == 0:
 		return "no forwarder is connected: see the log of its container"

@@ -92,7 +92,7 @@ func New(cfg Config) (*Publisher, error) {
 	if cfg.RoleLabel == "" {
 		cfg.RoleLabel = DefaultRoleLabel
 	}
-	return &Publisher{cfg: cfg, updated: make(chan struct{}), reason: reason{patience: reasonPatience}}, nil
+	return &Publisher{cfg: cfg, updated: make(chan struct{}), reason: reason{maxDelay: reasonMaxDelay}}, nil
 }
 
 // Run publishes the role of src until ctx ends or the Pod is gone. It always publishes the present
@@ -231,11 +231,11 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 		}
 		return now != want
 	}
-	patience := apiserver.Quick // an answer saves the rechecks that follow an abandoned patch
+	minWait := apiserver.Quick // an answer saves the rechecks that follow an abandoned patch
 	if isRecheck {
-		patience = 0
+		minWait = 0
 	}
-	patchCtx, cancel := p.untilOutdated(ctx, src, patience, outdated)
+	patchCtx, cancel := p.untilOutdated(ctx, src, minWait, outdated)
 	defer cancel()
 	request := p.request(p.patch(want, before, cost))
 	request.CopyFailed = func(err error) { p.update(func() { p.countFailure(want, err) }) }
@@ -296,14 +296,14 @@ func (p *Publisher) request(patch map[string]any) apiserver.Request {
 	}
 }
 
-// untilOutdated returns a context that ends when a patch is outdated, but not before patience has passed.
+// untilOutdated returns a context that ends when a patch is outdated, but not before minWait has passed.
 func (p *Publisher) untilOutdated(
-	ctx context.Context, src Source, patience time.Duration, outdated func() bool,
+	ctx context.Context, src Source, minWait time.Duration, outdated func() bool,
 ) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
-		sleep(ctx, patience, nil, nil)
+		sleep(ctx, minWait, nil, nil)
 		for ctx.Err() == nil {
 			updated := p.nextUpdate()
 			changed := src.Changed()

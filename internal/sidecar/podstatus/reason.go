@@ -19,9 +19,9 @@ const (
 	// hand-over changes it several times within seconds. The sidecar adds a random time of up to as
 	// much again, so that not all standbys of a Kubernetes cluster write at once when Redis fails.
 	reasonSettles = 5 * time.Second
-	// reasonPatience is the time after which the sidecar writes a reason that keeps changing. It
+	// reasonMaxDelay is the time after which the sidecar writes a reason that keeps changing. It
 	// doubles with each such write.
-	reasonPatience = 15 * time.Second
+	reasonMaxDelay = 15 * time.Second
 	// reasonRetry is the wait after a failed write.
 	reasonRetry = 10 * time.Second
 	// maxReason bounds the annotation, in characters.
@@ -48,7 +48,7 @@ type reason struct {
 	published   reasonKey     // of the annotation
 	settled     time.Time     // when current has stayed the same for long enough
 	latest      time.Time     // when to write a reason that keeps changing
-	patience    time.Duration // from the first change to latest
+	maxDelay    time.Duration // from the first change to latest
 	unconfirmed bool          // a write without a reply may still change the annotation
 	failed      bool          // the last write failed
 	refused     bool          // an admission policy has refused the last write
@@ -58,7 +58,7 @@ type reason struct {
 func (r *reason) due(l election.Leadership) time.Duration {
 	if next := reasonKeyOf(l); next != r.current {
 		if r.current == r.published {
-			r.latest = time.Now().Add(r.patience)
+			r.latest = time.Now().Add(r.maxDelay)
 		}
 		r.current = next
 		r.settled = time.Now().Add(reasonSettles + rand.N(reasonSettles))
@@ -71,9 +71,9 @@ func (r *reason) due(l election.Leadership) time.Duration {
 
 func (r *reason) succeeded() {
 	if time.Now().Before(r.settled) {
-		r.patience *= 2
+		r.maxDelay *= 2
 	} else {
-		r.patience = reasonPatience
+		r.maxDelay = reasonMaxDelay
 	}
 	r.published = r.current
 	r.unconfirmed = false

@@ -52,8 +52,8 @@ func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
 
 	c := &client{conn: lend(l.stream), user: aclUser(user, password), padded: padded}
 	readTimeout := n.cfg.DialTimeout
-	if n.patient {
-		readTimeout += slowLimit // preparePatiently ends the login first
+	if n.keepsSlowConnections {
+		readTimeout += slowLimit // prepareSlowly ends the login first
 	}
 
 	var dialed atomic.Bool

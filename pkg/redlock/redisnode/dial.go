@@ -12,8 +12,8 @@ import (
 // loginFunc sends the first commands of a connection, and waits for their replies.
 type loginFunc func(context.Context, *connection) error
 
-// dial connects, does the TLS handshake and logs in, within DialTimeout. A patient node gives a slow
-// server more time for the last two steps, and calls onLate when it does so.
+// dial connects, does the TLS handshake and logs in, within DialTimeout. With keepsSlowConnections, it
+// gives a slow server more time for the last two steps, and calls onLate when it does so.
 func (n *Node) dial(ctx context.Context, login loginFunc, onLate func()) (*connection, error) {
 	inTime, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
 	defer cancel()
@@ -31,8 +31,8 @@ func (n *Node) dial(ctx context.Context, login loginFunc, onLate func()) (*conne
 	}
 
 	defer context.AfterFunc(ctx, c.close)() // go-redis ignores a cancelled context while it reads
-	if n.patient {
-		err = n.preparePatiently(ctx, inTime.Done(), c, login, onLate)
+	if n.keepsSlowConnections {
+		err = n.prepareSlowly(ctx, inTime.Done(), c, login, onLate)
 	} else {
 		err = n.prepare(inTime, c, login)
 	}
@@ -55,10 +55,10 @@ func (n *Node) prepare(ctx context.Context, c *connection, login loginFunc) erro
 	return err
 }
 
-// preparePatiently is prepare with slowLimit as its timeout. Once late is closed, it goes on only
+// prepareSlowly is prepare with slowLimit as its timeout. Once late is closed, it goes on only
 // while the server seems to be slow: a client that left would lose its place in the server's queue,
 // and the server would still do its handshake.
-func (n *Node) preparePatiently(
+func (n *Node) prepareSlowly(
 	ctx context.Context, late <-chan struct{}, c *connection, login loginFunc, onLate func(),
 ) error {
 	var watchers sync.WaitGroup

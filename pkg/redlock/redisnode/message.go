@@ -32,13 +32,13 @@ type message struct {
 	size     int
 	sent     time.Time
 	giveUpAt time.Time // when a reply becomes useless
-	late     bool      // the message was under way during a stall
+	late     bool      // the message was under way during a backlog
 }
 
 // isRequest reports whether the message comes from a caller, and not from the node itself.
 func (m *message) isRequest() bool { return m.onReply == nil }
 
-// hasFailed reports whether a stall has already given the caller an error. The node's own commands
+// hasFailed reports whether a backlog has already given the caller an error. The node's own commands
 // still want their late replies.
 func (m *message) hasFailed() bool { return m.late && m.isRequest() }
 
@@ -74,7 +74,7 @@ func (n *Node) writeBatch(s *session) {
 // mayWrite reports whether a message can be written at once. This method and the following
 // ones need the node's mutex.
 func (s *session) mayWrite() bool {
-	usable := s.broken == nil && s.stall == nil
+	usable := s.broken == nil && s.backlog == nil
 	return usable && len(s.resends) == 0 && s.inFlight < maxInFlight
 }
 
@@ -106,7 +106,7 @@ func (n *Node) write(s *session, m message) bool {
 	s.unanswered = append(s.unanswered, m)
 	s.lastSent = m.sent
 	s.inFlight += m.size
-	if s.readDeadline.IsZero() && !m.late { // a deadline would begin a second stall within the first
+	if s.readDeadline.IsZero() && !m.late { // a deadline would begin a second backlog within the first
 		s.setReadDeadline(m.giveUpAt)
 	}
 	return true
@@ -161,7 +161,7 @@ func (s *session) popAnswered() message {
 	s.answersLate = m.late
 	s.answered = s.answered || !m.late
 	if len(s.unanswered) == 0 {
-		s.endStall()
+		s.endBacklog()
 	}
 	return m
 }

@@ -103,10 +103,10 @@ type Node struct {
 	lost        chan lostSession
 	stopped     chan struct{}
 
-	patient          bool        // the node waits for a slow server, as patience.go describes
-	cleanCredentials atomic.Bool // send the credentials without white space and byte order marks
-	stream           credentialStream
-	skipsOnConnect   bool // Config.Client has an OnConnect
+	keepsSlowConnections bool        // the node waits for a slow server, as slowserver.go describes
+	cleanCredentials     atomic.Bool // send the credentials without white space and byte order marks
+	stream               credentialStream
+	skipsOnConnect       bool // Config.Client has an OnConnect
 
 	connecting atomic.Pointer[chan struct{}] // closed when the attempt to connect ends; else nil
 
@@ -119,10 +119,10 @@ type Node struct {
 	session       *session  // nil while there is no connection
 	queue         []message // messages that could not be written at once
 	attempt       *attempt  // nil unless the worker is connecting
-	heldUntil     time.Time // if patient: when the callers' leases end without another renewal
+	heldUntil     time.Time // if keepsSlowConnections: when the callers' leases end without another renewal
 	closed        bool
 	subscriptions sync.WaitGroup
-	background    sync.WaitGroup // the calls of writeBatch, watchStall and followUser
+	background    sync.WaitGroup // the calls of writeBatch, watchBacklog and followUser
 
 	listening    sync.Mutex // never locked together with mu
 	listener     *listener  // nil without recent subscriptions
@@ -158,7 +158,7 @@ func New(cfg Config) (*Node, error) {
 	}
 
 	dialsItself := cfg.Client == nil && cfg.Dial == nil && cfg.DialTimeout == 0
-	n.patient = n.addr.TLS && dialsItself && seesAcknowledgements
+	n.keepsSlowConnections = n.addr.TLS && dialsItself && seesAcknowledgements
 	if err := n.cfg.complete(n.addr); err != nil {
 		return nil, err
 	}
@@ -255,7 +255,7 @@ func (n *Node) Reconnect() {
 	if n.session != nil {
 		n.session.fail(errReconnect)
 	}
-	if n.patient && n.attempt != nil { // it could wait for the old server for a long time
+	if n.keepsSlowConnections && n.attempt != nil { // it could wait for the old server for a long time
 		n.attempt.cancel(errReconnect)
 	}
 	n.mu.Unlock()
@@ -270,7 +270,7 @@ func (n *Node) reconnectListener() {
 	case l == nil:
 	case l.conn != nil:
 		l.conn.close()
-	case n.patient && l.cancelDial != nil:
+	case n.keepsSlowConnections && l.cancelDial != nil:
 		l.cancelDial()
 	}
 }
@@ -287,7 +287,7 @@ func (n *Node) submit(c call, now time.Time) error {
 	if n.closed {
 		return n.nodeError(redlock.KindOther, "", notExecutedError{ErrClosed})
 	}
-	if n.patient && c.req.HeldFor > 0 {
+	if n.keepsSlowConnections && c.req.HeldFor > 0 {
 		n.noteRenewal(&c.req, now)
 	}
 
@@ -339,8 +339,8 @@ func (n *Node) flush() (rejected []unsent) {
 	if s == nil {
 		return nil
 	}
-	if s.stall != nil && s.broken == nil { // after a break, requests wait for the next connection
-		return n.refuseDuringStall(s)
+	if s.backlog != nil && s.broken == nil { // after a break, requests wait for the next connection
+		return n.refuseDuringBacklog(s)
 	}
 
 	if again := s.popResends(); again != nil {

@@ -30,7 +30,7 @@ func (n *Node) readReplies(s *session) {
 	unanswered := slices.Concat(s.resends, s.unanswered)
 	s.resends = nil
 	s.unanswered = nil
-	s.endStall()
+	s.endBacklog()
 	n.mu.Unlock()
 
 	s.close()
@@ -76,7 +76,7 @@ func (n *Node) handleReplies(s *session, r *bufio.Reader) error {
 }
 
 // onReadDeadline moves the read deadline while a message still has time for its reply. Otherwise it
-// begins a stall, or closes the connection. It reports whether the connection stays.
+// begins a backlog, or closes the connection. It reports whether the connection stays.
 func (n *Node) onReadDeadline(s *session) bool {
 	var failed []message
 	n.mu.Lock()
@@ -85,8 +85,8 @@ func (n *Node) onReadDeadline(s *session) bool {
 	case s.readDeadline.IsZero(), now.Before(s.readDeadline):
 	case errors.Is(s.checkAlive(), errUnsolicited): // the reply is there: this process is late, not the server
 		s.setReadDeadline(now.Add(time.Millisecond))
-	case n.mayStall(s, now):
-		failed = n.beginStall(s, now)
+	case n.toleratesBacklog(s, now):
+		failed = n.beginBacklog(s, now)
 		signal(n.wake) // the worker refuses the queued requests
 	default:
 		s.fail(context.DeadlineExceeded)
@@ -112,7 +112,7 @@ func (n *Node) handleReply(s *session, v any, replyErr error) error {
 	if m.hasFailed() {
 		// Discard even NOSCRIPT: a repetition would start the request after its deadline.
 		n.mu.Unlock()
-		signal(n.wake) // the node's own commands may wait for the end of the stall
+		signal(n.wake) // the node's own commands may wait for the end of the backlog
 		return nil
 	}
 	kept, overtaken := s.handleNoScript(m, replyErr)

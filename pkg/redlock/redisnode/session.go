@@ -34,7 +34,7 @@ type session struct {
 	sendSource   bool      // the next request carries the source of the script
 	answered     bool      // the server has answered a request in time
 	answersLate  bool      // the server's last answer was late, be it a reply or the handshake
-	stall        *stall    // nil unless the node waits for late replies
+	backlog      *backlog  // nil unless the node waits for late replies
 	broken       error     // why the connection is useless
 	checksUser   bool      // followUser runs
 	buffer       []byte

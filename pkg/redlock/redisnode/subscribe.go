@@ -242,11 +242,11 @@ func (l *listener) run(ctx context.Context) {
 	}
 }
 
-// takesRequests reports whether the node has a connection for commands, and no stall.
+// takesRequests reports whether the node has a connection for commands, and no backlog.
 func (n *Node) takesRequests() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.session != nil && n.session.stall == nil
+	return n.session != nil && n.session.backlog == nil
 }
 
 // isForbidden reports whether the ACL forbids a command, and logs it once.
@@ -350,7 +350,7 @@ func (l *listener) serve(ctx context.Context, conn *pubSub) (answered bool, err 
 		case !timedOut(err):
 			return answered, err
 		case awaitingReply:
-			mayBeSlow := l.n.patient && time.Since(askedAt) < slowLimit
+			mayBeSlow := l.n.keepsSlowConnections && time.Since(askedAt) < slowLimit
 			if !mayBeSlow || l.n.checkPath(ctx, conn.raw) != nil {
 				return answered, errNoPong
 			}

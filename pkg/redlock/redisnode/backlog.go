@@ -8,20 +8,20 @@ import (
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
-// stall is the time in which a patient node waits for late replies, only to discard them. It refuses
+// backlog is the time in which a node waits for late replies, only to discard them. It refuses
 // new requests meanwhile, so each client has at most one batch in a slow server's queue, and the
 // releases of its leases.
-type stall struct {
+type backlog struct {
 	began time.Time
-	end   context.CancelFunc // stops watchStall
+	end   context.CancelFunc // stops watchBacklog
 }
 
-// mayStall reports whether the node keeps a connection whose reply is late. It needs n.mu.
-func (n *Node) mayStall(s *session, now time.Time) bool {
-	if !n.patient || s.broken != nil {
+// toleratesBacklog reports whether the node keeps a connection whose reply is late. It needs n.mu.
+func (n *Node) toleratesBacklog(s *session, now time.Time) bool {
+	if !n.keepsSlowConnections || s.broken != nil {
 		return false
 	}
-	// The acknowledgement of a newer message may still be on its way: watchStall checks that one.
+	// The acknowledgement of a newer message may still be on its way: watchBacklog checks that one.
 	acknowledgementDue := now.Sub(s.lastSent) >= n.cfg.NodeTimeout
 	if acknowledgementDue && !acknowledged(s.raw) {
 		return false
@@ -30,9 +30,9 @@ func (n *Node) mayStall(s *session, now time.Time) bool {
 	return s.answersLate || !atRisk
 }
 
-// beginStall marks the unanswered messages as late, and returns the requests that fail now. It needs
+// beginBacklog marks the unanswered messages as late, and returns the requests that fail now. It needs
 // n.mu.
-func (n *Node) beginStall(s *session, now time.Time) (failed []message) {
+func (n *Node) beginBacklog(s *session, now time.Time) (failed []message) {
 	// The server lacked the script for these. Their repetition would have to wait for the late replies.
 	failed = s.resends
 	s.resends = nil
@@ -43,16 +43,16 @@ func (n *Node) beginStall(s *session, now time.Time) (failed []message) {
 			failed = append(failed, *m)
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(n.ctx, s.stallLimit(), silenceError{s.raw.RemoteAddr()})
-	current := &stall{began: now, end: cancel}
-	s.stall = current
+	ctx, cancel := context.WithTimeoutCause(n.ctx, s.backlogLimit(), silenceError{s.raw.RemoteAddr()})
+	current := &backlog{began: now, end: cancel}
+	s.backlog = current
 	s.setReadDeadline(time.Time{})
-	n.background.Go(func() { n.watchStall(ctx, s, current) })
+	n.background.Go(func() { n.watchBacklog(ctx, s, current) })
 	return failed
 }
 
-// stallLimit returns how long a stall may last. It needs the node's mutex.
-func (s *session) stallLimit() time.Duration {
+// backlogLimit returns how long a backlog may last. It needs the node's mutex.
+func (s *session) backlogLimit() time.Duration {
 	if s.answersLate {
 		return slowLimit
 	}
@@ -66,19 +66,19 @@ func (s *session) stallLimit() time.Duration {
 	return limit
 }
 
-// watchStall closes the connection if the stall lasts too long, or if the server is not only slow.
-func (n *Node) watchStall(ctx context.Context, s *session, watched *stall) {
+// watchBacklog closes the connection if the backlog lasts too long, or if the server is not only slow.
+func (n *Node) watchBacklog(ctx context.Context, s *session, watched *backlog) {
 	err := n.watchPath(ctx, s.raw)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if s.stall == watched {
+	if s.backlog == watched {
 		s.fail(err)
 	}
 }
 
-// refuseDuringStall removes the requests from the queue, and returns them with their errors. The node's
-// own commands stay, or a stall would skip a check of the server's eligibility. It needs n.mu.
-func (n *Node) refuseDuringStall(s *session) (refused []unsent) {
+// refuseDuringBacklog removes the requests from the queue, and returns them with their errors. The node's
+// own commands stay, or a backlog would skip a check of the server's eligibility. It needs n.mu.
+func (n *Node) refuseDuringBacklog(s *session) (refused []unsent) {
 	var own []message
 	for _, m := range n.queue {
 		switch {
@@ -95,8 +95,8 @@ func (n *Node) refuseDuringStall(s *session) (refused []unsent) {
 	return refused
 }
 
-// followsLateRequests reports whether m is the first release of a lease in this stall (rule 12). Its
-// process may exit before the stall ends. The server would then run only the late renewal, and the
+// followsLateRequests reports whether m is the first release of a lease in this backlog (rule 12). Its
+// process may exit before the backlog ends. The server would then run only the late renewal, and the
 // standbys would wait for a whole TTL. It needs n.mu.
 func (n *Node) followsLateRequests(s *session, m *message) bool {
 	req := &m.call.req
@@ -109,7 +109,7 @@ func (n *Node) followsLateRequests(s *session, m *message) bool {
 	})
 }
 
-// writeLate sends a request whose reply the stall discards. It needs n.mu.
+// writeLate sends a request whose reply the backlog discards. It needs n.mu.
 func (n *Node) writeLate(s *session, m message) {
 	m.late = true
 	n.write(s, m) // fails only on an idle connection
@@ -118,21 +118,21 @@ func (n *Node) writeLate(s *session, m message) {
 	}
 }
 
-// endStall lets the connection take requests again. This method and the next need the node's mutex.
-func (s *session) endStall() {
-	if s.stall != nil {
-		s.stall.end()
-		s.stall = nil
+// endBacklog lets the connection take requests again. This method and the next need the node's mutex.
+func (s *session) endBacklog() {
+	if s.backlog != nil {
+		s.backlog.end()
+		s.backlog = nil
 	}
 }
 
-// mayBeDead reports whether a new connection may get an answer sooner than this stalled one.
+// mayBeDead reports whether a new connection may get an answer sooner than this one with its backlog.
 func (s *session) mayBeDead(now time.Time) bool {
-	if s.stall == nil {
+	if s.backlog == nil {
 		return false
 	}
 	// A late reply has just shown that the connection works. If its holder replaced it all the same,
 	// the handshakes would keep the server from the other holders' renewals.
-	provedSlow := s.answersLate && now.Sub(s.stall.began) < DefaultDialTimeout
+	provedSlow := s.answersLate && now.Sub(s.backlog.began) < DefaultDialTimeout
 	return !provedSlow
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // A server that has answered late gets 30 s, and the specs wait for 20 s. So a spec that sees a new
-// connection has not seen the end of the node's patience.
+// connection has not seen the end of the node's wait.
 var _ = Describe("With TLS, a node", func() {
 	var (
 		server *redistest.Server
@@ -50,8 +50,8 @@ var _ = Describe("With TLS, a node", func() {
 		Eventually(errorOfProbe).Should(Succeed())
 	}
 	beLate := And(beKind(redlock.KindTimeout), Not(MatchError(redlock.ErrNotSent)))
-	// stallAfterLateReply leaves the node waiting for a server that has shown that it is slow.
-	stallAfterLateReply := func() {
+	// backlogAfterLateReply leaves the node waiting for a server that has shown that it is slow.
+	backlogAfterLateReply := func() {
 		proxy.Slow(redisnode.DefaultNodeTimeout, 0)
 		Expect(errorOfProbe()).To(beLate)
 		Eventually(func() error {
@@ -211,7 +211,7 @@ var _ = Describe("With TLS, a node", func() {
 	},
 		Entry("for a reply", func() {
 			connect()
-			stallAfterLateReply()
+			backlogAfterLateReply()
 		}),
 		Entry("for a handshake", waitInHandshake),
 	)

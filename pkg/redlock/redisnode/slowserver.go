@@ -14,10 +14,10 @@ import (
 
 // A TLS handshake costs a server as much as dozens of requests. If each client replaced its
 // connection after a late reply, a fleet would keep a slow server busy with handshakes for ever. So a
-// node that dials TLS itself is patient: it keeps a connection whose server is only slow. This file
-// says how long, stall.go applies that to requests, and dial.go to handshakes.
+// node that dials TLS itself keeps a connection whose server is only slow. This file
+// says how long, backlog.go applies that to requests, and dial.go to handshakes.
 //
-// Patience changes no vote: a request still fails at the node timeout.
+// That changes no vote: a request still fails at the node timeout.
 const (
 	// silenceLimit is how long a connection may be silent if its last reply was in time. It is short,
 	// because a proxy also acknowledges bytes for a dead server.
@@ -36,7 +36,7 @@ var (
 	errLeaseAtRisk    = fmt.Errorf("%w: a lease cannot wait for it any longer", errServerLate)
 )
 
-// silenceError says that the server at this address has used up the node's patience.
+// silenceError says that the server at this address has been silent for too long.
 type silenceError struct{ server net.Addr }
 
 func (silenceError) Error() string { return errServerLate.Error() }
@@ -123,7 +123,7 @@ type dialPacer struct {
 // pace notes in p why a connection, or an attempt to connect, has ended.
 func (n *Node) pace(p *dialPacer, err error) {
 	silence, isSilence := errors.AsType[silenceError](err)
-	wastedHandshake := n.patient && (isSilence || isRejection(err))
+	wastedHandshake := n.keepsSlowConnections && (isSilence || isRejection(err))
 	if !wastedHandshake {
 		// A restarting server, or its proxy, refuses, resets or closes connections. That costs it nothing,
 		// and its quarantine begins only when the node has seen it.
