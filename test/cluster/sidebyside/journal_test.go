@@ -28,7 +28,7 @@ func (s *side) timeline() string {
 	}
 	terms := journal.Terms(notes)
 	var text strings.Builder
-	for _, n := range notes {
+	for _, n := range slices.Compact(notes) { // the notes of nginx all have one time
 		bounds := func(t journal.Term) bool { return n.At == t.From || n.At == t.Until }
 		if n.Word != journal.Tick || slices.ContainsFunc(terms, bounds) {
 			fmt.Fprintf(&text, "journal at %s: %s %s\n", wallTime(n.At), n.Writer, n.Word)
