@@ -35,7 +35,7 @@ func (e *examination) reportMissingPods(ctx context.Context, quorum string, node
 	var set, namespace string
 	for _, node := range nodes {
 		parts := deployedNode.FindStringSubmatch(node)
-		if parts != nil && !slices.ContainsFunc(e.components, func(p *corev1.Pod) bool { return hostOf(p) == parts[0] }) {
+		if len(parts) > 0 && !slices.ContainsFunc(e.components, func(p *corev1.Pod) bool { return hostOf(p) == parts[0] }) {
 			missing = append(missing, parts[1])
 			set = parts[2]
 			namespace = parts[3]

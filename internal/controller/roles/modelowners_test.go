@@ -60,6 +60,9 @@ func (c *cluster) changeSelector() {
 	}
 }
 
+// longSeeds returns fewer seeds than other tests get, because a run with stray Pods has several rollouts.
+func longSeeds() uint64 { return max(defaultSeeds, *seeds/5) }
+
 // withStrays returns a cluster that has stray Pods of its first revision, and gets its update now.
 func withStrays(t *testing.T, s scenario) *cluster {
 	t.Helper()
@@ -86,7 +89,7 @@ func (c *cluster) keepsWorking(revision int) bool {
 func TestAGoodReleaseReplacesStrayPods(t *testing.T) {
 	t.Parallel()
 	var ran, arrived, crashed, keptOut int
-	for seed := range *seeds {
+	for seed := range longSeeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			ran++
 			s := newScenario(seed)
@@ -124,7 +127,7 @@ func TestAGoodReleaseReplacesStrayPods(t *testing.T) {
 
 func TestABrokenReleaseReplacesNoStrayPod(t *testing.T) {
 	t.Parallel()
-	for seed := range *seeds {
+	for seed := range longSeeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s := newScenario(seed)
 			s.probes[0].readiness = true
@@ -142,7 +145,7 @@ func TestABrokenReleaseReplacesNoStrayPod(t *testing.T) {
 
 func TestRestoredOwnersMoveNoRole(t *testing.T) {
 	t.Parallel()
-	for seed := range *seeds {
+	for seed := range longSeeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			c := installed(t, newScenario(seed), true)
 			c.newest--
@@ -180,5 +183,23 @@ func TestAStrayHolderThatCannotWriteHandsOver(t *testing.T) {
 	c.holder = c.leftBehind[0]
 	if !c.keepsWorking(2) {
 		t.Error("the release does not work")
+	}
+}
+
+func TestAStrayPodIsAFallbackUntilAReleasePasses(t *testing.T) {
+	c := surging(t, probeSet{readiness: true}, app{neverListens: true})
+	c.changeSelector()
+	c.replicas = 1
+	if !c.keepsWorking(1) {
+		t.Fatal("a release that never listens does not hand back to the stray Pod")
+	}
+	if !c.correctRelease() || !c.keepsWorking(3) {
+		t.Fatal("the corrected release does not work")
+	}
+
+	c.release = app{exits: true, code: 1}
+	c.newest++
+	if c.run(5*time.Minute, func() bool { return slices.Contains(c.leftBehind, c.holder) }) {
+		t.Error("the stray Pod wins after a failed start, while the good Pod still rests")
 	}
 }

@@ -132,7 +132,9 @@ func TestTrialNeedsReadiness(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			pod := podNamed("new", append([]edit{ofRevision("r2"), able, probed, gated("")}, c.pod...)...)
 			f := facts{pods: []*corev1.Pod{pod}, newest: newestIs("r2", c.minReady)}
-			want := planned{works: map[string]gateReason{"new": c.condition}, lower: map[string]lowering{}, requeueAfter: c.requeue}
+			want := planned{
+				works: map[string]gateReason{"new": c.condition}, lower: map[string]lowering{}, requeueAfter: c.requeue,
+			}
 			for n := range c.old {
 				old := podNamed(fmt.Sprint("old", n), ofRevision("r1"), able, probed, gated(commandWorks))
 				if c.oldPod != nil {
