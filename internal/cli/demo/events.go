@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"crypto/fips140"
 	"errors"
 	"fmt"
 	"time"
@@ -51,7 +52,9 @@ func (d *demo) start(ctx context.Context) error {
 	for range nodeCount {
 		server := miniredis.NewMiniRedis()
 		server.ClockTTL(true) // keys expire, as on a real server
-		if err := server.Start(); err != nil {
+		var err error
+		fips140.WithoutEnforcement(func() { err = server.Start() }) // its goroutines name scripts by their SHA-1
+		if err != nil {
 			return fmt.Errorf("start an embedded Redis node on a free port of 127.0.0.1: %w", err)
 		}
 		d.servers = append(d.servers, server)
