@@ -64,7 +64,7 @@ func refusal(pid int, err error) error {
 	}
 	cure := "allow signals in the profile of AppArmor, SELinux or seccomp"
 	if errors.Is(err, syscall.EPERM) {
-		cure = "run podlease exec as that process's user, or give it the capability CAP_KILL"
+		cure = "run podlease exec as that process's user, or as root with the capability CAP_KILL"
 	}
 	return fmt.Errorf("signal to process %d (%q): %w: %s", pid, Status(pid, "Name"), err, cure)
 }

@@ -32,7 +32,7 @@ func (m *StateMachine) killRefused(result Result, refusal error) {
 	switch {
 	case interrupted && !m.exits.asked() && m.ExitOnLoss:
 		m.endContainer(exit.Lost)
-	case interrupted, m.kubeletInterruptedRun(): // 0 would complete a Job without its work
+	case interrupted, m.exits.askedWhileRunning(): // 0 would complete a Job without its work
 		m.endContainer(exit.Signalled + int(syscall.SIGKILL))
 	case result.Code != 0, c.runID == "":
 		m.endContainer(result.Code)

@@ -35,8 +35,8 @@ func TestAFirstProcessThatMayNotKillExitsInTimeAndReportsNothing(t *testing.T) {
 		"the command has failed":              {runID: "1", events: func(f *fakeCommand) { f.endMain(7) }, code: 7},
 		"the command has succeeded":           {events: succeeds},
 		"a run has succeeded":                 {runID: "1", events: succeeds, recorded: 1},
-		"the kubelet interrupts a run": {
-			runID: "1", events: after(func(f *fakeCommand) { f.fixture.signals <- syscall.SIGTERM }), code: 137,
+		"the kubelet interrupts the command": {
+			events: after(func(f *fakeCommand) { f.fixture.signals <- syscall.SIGTERM }), code: 137,
 		},
 		"the record fails": {
 			runID: "1", events: after(func(f *fakeCommand) { f.notRecorded = errors.New("no quorum") }), code: 74, recorded: 1,

@@ -152,19 +152,13 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case interrupted: // only a holder can record a run (rule 21)
 		m.report(Finished, exitAfterRecord(errLostBefore))
-	case m.kubeletInterruptedRun():
+	case m.InPod && m.exits.askedWhileRunning():
 		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
 		m.report(Finished, &Effect{Kind: Exit})
 	default:
 		m.phase = recording
 		m.emit(Effect{Kind: Record, Limit: recordTimeout})
 	}
-}
-
-// kubeletInterruptedRun reports whether a scheduled run was asked to exit. It has then not succeeded,
-// whatever its exit code.
-func (m *StateMachine) kubeletInterruptedRun() bool {
-	return m.command.runID != "" && m.InPod && m.exits.askedWhileRunning()
 }
 
 var errLostBefore = errors.New("the lease was lost while the command ran")
