@@ -16,7 +16,7 @@ const howToShorten = "drop what readers do not need, but keep each sentence whol
 
 // Without this limit, the guide could stay short by moving its text to other pages.
 func TestTheManualStaysShort(t *testing.T) {
-	const limit = 60500
+	const limit = 60400
 	words := countWords(t, root+"/README.md")
 	for _, page := range documents(t) {
 		if strings.HasPrefix(filepath.ToSlash(page), root+"/docs/") {
