@@ -41,6 +41,7 @@ var recipeStories = []story{
 	{"recipe-singleton", "a readiness-gated singleton gets all clients of a headless Service", singletonRecipe},
 	{"recipe-operator", "an operator's chart runs one process, and its webhook always answers", operatorRecipe},
 	{"recipe-cron", "a CronJob does the work once if a run starts twice", cronRecipe},
+	{"recipe-metrics", "Prometheus scrapes only the active app, also after a step-down", metricsRecipe},
 }
 
 var webAppStory = story{"recipe-web-app",
