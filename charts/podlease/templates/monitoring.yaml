@@ -118,9 +118,11 @@ spec:
     {{- $unready := `podlease_is_active == 1 and on (namespace, pod) kube_pod_status_ready{condition="true"} == 0` }}
     {{- $excused := `kube_pod_owner{owner_kind="Job"} or kube_pod_deletion_timestamp` }}
     {{- $latelyUnready := printf "max_over_time((%s unless on (namespace, pod) (%s))[2m:15s])" $unready $excused }}
+    {{- $termBegan := "podlease_active_since_timestamp_seconds" }}
+    {{- $unreadyTermBegan := printf "max_over_time((%s and on (namespace, pod) (%s))[2m:15s])" $termBegan $unready }}
     # A move of the role must not restart the delay. First no Pod is active, so the rule looks back for 2 minutes.
     # Then the new holder is still Ready from its time as a standby, until its probe has failed. So in the first
-    # 90 s of a term, Ready counts only if that holder was unready before.
+    # 90 s of a term, Ready counts only if the holder was unready earlier in the same term.
     - alert: PodleaseActiveUnready
       expr: |-
         label_replace(
@@ -128,8 +130,8 @@ spec:
           unless on (lock) (
             {{ $ready }}
             unless on (namespace, pod) (
-              podlease_active_since_timestamp_seconds > time() - 90
-              unless on (namespace, pod) {{ $latelyUnready }}
+              {{ $termBegan }} > time() - 90
+              unless {{ $termBegan }} - {{ $unreadyTermBegan }} < 1
             )
           ),
           {{ $namespaceFromLock }}

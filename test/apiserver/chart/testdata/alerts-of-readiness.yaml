@@ -50,6 +50,24 @@ tests:
   alert_rule_test:
   - {alertname: PodleaseActiveUnready, eval_time: 5m, exp_alerts: *fires}
 
+- name: the role returns every two minutes, and each Pod is Ready at the start of its term
+  interval: 30s
+  input_series:
+  - series: 'podlease_is_active{lock="shop/orders",namespace="shop",pod="a"}'
+    values: 1 1 0 0 1 1 0 0 1 1 0 0 1 1
+  - series: 'podlease_active_since_timestamp_seconds{lock="shop/orders",namespace="shop",pod="a"}'
+    values: 0 0 0 0 120 120 0 0 240 240 0 0 360 360
+  - series: 'kube_pod_status_ready{namespace="shop",pod="a",condition="true"}'
+    values: 1 0 1 1 1 0 1 1 1 0 1 1 1 0
+  - series: 'podlease_is_active{lock="shop/orders",namespace="shop",pod="b"}'
+    values: 0 0 1 1 0 0 1 1 0 0 1 1 0 0
+  - series: 'podlease_active_since_timestamp_seconds{lock="shop/orders",namespace="shop",pod="b"}'
+    values: 0 0 60 60 0 0 180 180 0 0 300 300 0 0
+  - series: 'kube_pod_status_ready{namespace="shop",pod="b",condition="true"}'
+    values: 1 1 1 0 1 1 1 0 1 1 1 0 1 1
+  alert_rule_test:
+  - {alertname: PodleaseActiveUnready, eval_time: 6m, exp_alerts: *fires}
+
 - name: the role moves to a Pod that stays Ready
   interval: 30s
   input_series:
