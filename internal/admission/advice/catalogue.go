@@ -106,6 +106,7 @@ var catalogue = []row{
 	{podplan.MeshRedirect, Rating{Note, hint | DoctorsPods, general}, injected, Workload.meshes},
 	{podplan.MeshClearText, Rating{Mistake, hint | DoctorsPods, general}, injected, nil},
 	{"metrics-forwarded", Rating{Note, hint, general}, injected, Workload.refusedMetrics},
+	{"metrics-forwarded", Rating{Note, hint, general}, injected, Workload.annotatedServices},
 	{"run-lost", Rating{Note, hint, general}, injected, Workload.runHints},
 	{podplan.PartInStandby, Rating{Note, hint, general}, injected, Workload.partsInStandby},
 	{podplan.StandbyMissing, Rating{Mistake, Doctor, "standby-missing"}, asks, Workload.missingStandby},

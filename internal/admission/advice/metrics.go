@@ -2,6 +2,7 @@ package advice
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -12,7 +13,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
-// The annotations with which a Pod asks for scrapes. Without a port, Prometheus scrapes all ports.
+// The annotations with which a Pod or a Service asks for scrapes. Without a port, Prometheus scrapes
+// all ports.
 const (
 	scrapeKey     = "prometheus.io/scrape"
 	scrapePortKey = "prometheus.io/port"
@@ -33,6 +35,23 @@ func (w Workload) refusedMetrics(c Cluster) []podplan.Finding {
 	return w.refusedScrape(scraper, ports, w.annotatedCure(c))
 }
 
+// annotatedServices finds the Services whose annotations ask for a scrape of the app in each standby.
+func (w Workload) annotatedServices(c Cluster) (out []podplan.Finding) {
+	cure := "move its prometheus.io annotations to " + c.metricsService()
+	for _, service := range w.servicesWithStandbys(c) {
+		if service.Annotations[scrapeKey] != "true" {
+			continue
+		}
+		ports := slices.Sorted(maps.Values(w.targetPorts(service)))
+		if port := intstr.Parse(service.Annotations[scrapePortKey]).IntVal; port != 0 {
+			ports = []int32{port}
+		}
+		scraper := "for Service " + service.Name + ", Prometheus"
+		out = slices.Concat(out, w.forwardedScrapes(scraper, ports, cure), w.refusedScrape(scraper, ports, cure))
+	}
+	return out
+}
+
 // annotatedScrape returns the ports that the Pod's annotations name, and the subject of a finding.
 func (w Workload) annotatedScrape() (scraper string, ports []int32) {
 	scrape := w.Template.Annotations[scrapeKey]
@@ -48,7 +67,7 @@ func (w Workload) annotatedScrape() (scraper string, ports []int32) {
 }
 
 func (w Workload) annotatedCure(c Cluster) string {
-	return "the scrape job's relabel_configs need " + w.dropStandbys(c, "source_labels")
+	return "check that the scrape job's relabel_configs have " + w.dropStandbys(c, "source_labels")
 }
 
 // isForMetrics reports whether a Service's port serves metrics, by its name, by the name of its

@@ -2,12 +2,10 @@ package advice
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -85,18 +83,13 @@ func (w Workload) podScrapes(m *Monitor, c Cluster) (out []podplan.Finding) {
 // serviceScrapes checks the endpoints of a ServiceMonitor.
 func (w Workload) serviceScrapes(m *Monitor, c Cluster) (out []podplan.Finding) {
 	scraper := m.Kind + " " + nameFrom(w.Namespace, m)
-	cure := fmt.Sprintf("let it select only a headless Service for metrics, whose selector has %s: %s",
-		c.roleLabel(), annotations.RoleActive)
+	cure := "let the monitor select only " + c.metricsService()
 
-	for _, service := range w.Services(c) {
-		if service.Spec.Selector[c.roleLabel()] != "" || !matches(&m.Spec.Selector, service.Labels) {
+	for _, service := range w.servicesWithStandbys(c) {
+		if !matches(&m.Spec.Selector, service.Labels) {
 			continue
 		}
-		names := portNames{}
-		for _, p := range service.Spec.Ports { // Prometheus dials the target, also of a headless Service
-			names[p.Name] = targetOf(w.Outline, &corev1.Service{}, p)
-		}
-
+		names := w.targetPorts(service)
 		for _, s := range m.Spec.Endpoints {
 			ports := w.scrapedPorts(s, names, slices.Sorted(maps.Values(names)))
 			// Prometheus ignores a Pod's new label until the endpoints change. So a relabeling keeps the

@@ -45,7 +45,39 @@ func standbyForwards(r podplan.Route, port int32) bool {
 func (w Workload) onlyAppServes(port int32) bool {
 	forwarded := slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return standbyForwards(r, port) })
 	ofNativeSidecar := slices.Contains(tcpPorts(w.Pod.Spec.InitContainers), port)
-	return port != 0 && !forwarded && !ofNativeSidecar && w.mayReachApp(corev1.ServicePort{Port: port})
+	mayBeOfExporter := ofNativeSidecar || w.mayBeOfPortlessContainer(port)
+	return port != 0 && !forwarded && !mayBeOfExporter && w.mayReachApp(corev1.ServicePort{Port: port})
+}
+
+// mayBeOfPortlessContainer reports whether no container declares the port, and one beside the app
+// declares none at all.
+func (w Workload) mayBeOfPortlessContainer(port int32) bool {
+	portless := func(c corev1.Container) bool { return c.Name != w.AppName() && len(c.Ports) == 0 }
+	containers := w.Pod.Spec.Containers
+	return !slices.Contains(tcpPorts(containers), port) && slices.ContainsFunc(containers, portless)
+}
+
+// servicesWithStandbys returns the workload's Services whose endpoints include the standbys.
+func (w Workload) servicesWithStandbys(c Cluster) (out []*corev1.Service) {
+	for _, service := range w.Services(c) {
+		if service.Spec.Selector[c.roleLabel()] == "" {
+			out = append(out, service)
+		}
+	}
+	return out
+}
+
+// targetPorts returns the Pod's ports that Prometheus dials for a Service, also for a headless one.
+func (w Workload) targetPorts(service *corev1.Service) portNames {
+	names := portNames{}
+	for _, p := range service.Spec.Ports {
+		names[p.Name] = targetOf(w.Outline, &corev1.Service{}, p)
+	}
+	return names
+}
+
+func (c Cluster) metricsService() string {
+	return fmt.Sprintf("a headless Service for metrics, whose selector has %s: %s", c.roleLabel(), annotations.RoleActive)
 }
 
 // discoveredPorts returns the ports that Prometheus scrapes in a Pod if the user names none.

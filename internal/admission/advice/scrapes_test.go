@@ -130,6 +130,27 @@ func TestAnAnnotatedScrapeOfAStoppedAppIsAHint(t *testing.T) {
 	}
 }
 
+func TestAnUndeclaredPortMayBeThatOfAnExporter(t *testing.T) {
+	d := scraped(t, "mode", "worker")
+	d.Spec.Template.Spec.Containers[1].Ports = nil
+	d.Spec.Template.Annotations["prometheus.io/scrape"] = "true"
+	for port, want := range map[string]string{"9100": "", "9090": "port 9090"} {
+		d.Spec.Template.Annotations["prometheus.io/port"] = port
+		NewWithT(t).Expect(findingsOfKind("metrics-forwarded", d, recent, advice.FirstApply)).To(adviseCure(want))
+	}
+}
+
+func TestAnAnnotatedServiceMustSelectTheRole(t *testing.T) {
+	g, d := NewWithT(t), scraped(t, "mode", "server")
+	for port, want := range map[string]string{"": selectRole, "8080": "twice", "9090": "TargetDown fires", "9100": ""} {
+		c := serviceTo("http")
+		c.Services[0].Annotations = map[string]string{"prometheus.io/scrape": "true", "prometheus.io/port": port}
+		g.Expect(findingsOfKind("metrics-forwarded", d, c, advice.FirstApply)).To(adviseCure(want), "port %q", port)
+		c.Services[0].Spec.Selector["podlease.io/role"] = "active"
+		g.Expect(findingsOfKind("metrics-forwarded", d, c, advice.FirstApply)).To(BeEmpty())
+	}
+}
+
 func TestTheManualHasTheAdvisedCures(t *testing.T) {
 	g := NewWithT(t)
 	cures, err := markdown.ReadCode("../../../docs/monitoring.md", "Your app's metrics and alerts", "yaml")
