@@ -29,6 +29,7 @@ type examination struct {
 	candidates []cluster.Candidate
 	answers    []cluster.Answer
 	components []*corev1.Pod // the Pods of the controller and of Redis that the chart deploys
+	unowned    []*corev1.Pod // the stray Pods among the candidates, after the check of the owners
 	services   []*corev1.Service
 	workloads  []advice.Workload
 	roleLabels []string        // the default key, and then the other keys that sidecars use

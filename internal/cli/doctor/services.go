@@ -58,6 +58,7 @@ type backends struct {
 	pods      []backend
 	workloads []advice.Workload
 	holder    *cluster.Candidate // an active Pod of the same lock that the Service does not select
+	stray     bool               // no workload owns holder
 }
 
 // backendsOf returns the backends of a Service. ours reports whether the Service belongs to
@@ -93,6 +94,7 @@ func (e *examination) backendsOf(s *corev1.Service, injected []advice.Workload) 
 	}
 
 	b.holder = e.holderOutside(b.pods)
+	b.stray = b.holder != nil && slices.Contains(e.unowned, b.holder.Pod)
 	return b, ours || b.roleKey != "" || len(b.pods)+len(b.workloads) > 0
 }
 
@@ -179,6 +181,11 @@ func (b backends) withoutRole(role string) cause {
 func (b backends) withoutHolder() cause {
 	first := b.pods[0]
 	switch {
+	case b.stray:
+		return cause{
+			text:   fmt.Sprintf("no workload owns the active Pod %s, and the Service does not select it", b.holder.ID()),
+			advice: "run podlease step-down " + first.Lock,
+		}
 	case b.holder != nil && b.holder.Workload == first.Workload:
 		return cause{
 			text:   fmt.Sprintf("the active Pod %s lacks the labels %s", b.holder.ID(), labels.FormatLabels(b.others)),

@@ -154,3 +154,18 @@ func TestServicesOfOtherWorkloadsAreIgnored(t *testing.T) {
 		})
 	}
 }
+
+func TestAStrayHolderIsNoOtherWorkload(t *testing.T) {
+	s := newShop()
+	s.a.Labels["app"], s.a.Labels["pod-template-hash"], s.a.Workload = "examine", "4c", "shop/a"
+	s.a.Annotations[annotations.Status] = `{"lock":"shop/web"}`
+	s.b.OwnerReferences = []metav1.OwnerReference{{Kind: "DaemonSet", Name: "web", Controller: new(true)}}
+	s.findRoleLabels()
+	if _, err := s.strays(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	b, _ := s.backendsOf(s.service, s.workloads)
+	if c := b.cause(); c.verdict != "" || !strings.Contains(c.advice, "podlease step-down shop/web") {
+		t.Errorf("got %+v, want a warning that advises a step-down", c)
+	}
+}

@@ -27,8 +27,14 @@ func (e *examination) strays(ctx context.Context) (success string, err error) {
 	}
 
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		names, failure := e.straysAmong(ctx, groups[group])
+		strays, failure := e.straysAmong(ctx, groups[group])
 		err = cmp.Or(err, failure)
+		e.unowned = append(e.unowned, strays...)
+
+		var names []string
+		for _, pod := range strays {
+			names = append(names, pod.Name)
+		}
 		if len(names) > 0 {
 			e.report(strayPods, redischeck.Fit,
 				"when you no longer need these Pods, delete them, or their ReplicaSet if they have one",
@@ -39,9 +45,9 @@ func (e *examination) strays(ctx context.Context) (success string, err error) {
 	return "", err
 }
 
-func (e *examination) straysAmong(ctx context.Context, pods []*corev1.Pod) (names []string, err error) {
+func (e *examination) straysAmong(ctx context.Context, pods []*corev1.Pod) (strays []*corev1.Pod, err error) {
 	orphaned := map[string]bool{}
-	strays := podview.Strays(pods, func(name string) bool {
+	strays = podview.Strays(pods, func(name string) bool {
 		if _, read := orphaned[name]; !read {
 			set, failure := e.Object(ctx, appsv1.SchemeGroupVersion.WithResource("replicasets"), pods[0].Namespace, name)
 			orphaned[name] = failure == nil && metav1.GetControllerOfNoCopy(set) == nil
@@ -51,8 +57,5 @@ func (e *examination) straysAmong(ctx context.Context, pods []*corev1.Pod) (name
 		}
 		return orphaned[name]
 	})
-	for _, pod := range strays {
-		names = append(names, pod.Name)
-	}
-	return names, err
+	return strays, err
 }
