@@ -14,16 +14,19 @@ import (
 // so lets Kubernetes continue a rollout. Its reason and its lastProbeTime store the state of a
 // trial.
 
-// gateOld keeps a revision that has not passed its trial unready. Otherwise Kubernetes could keep it
+// gateOld keeps an old Pod unready until it has passed a trial. Otherwise Kubernetes could keep it
 // instead of a good one. Only a StatefulSet needs its Pods Ready to replace them.
-func (p *planner) gateOld(c candidate) {
+func (p *planner) gateOld(u update, c candidate) {
 	switch {
 	case c.gateReason() == "": // it replaces another Pod of its revision
 		p.setGate(c, true, oldRevision, time.Time{})
-	case !c.trusted():
+	case c.trusted():
+	case p.proves(u, c): // it keeps the role if the newest revision fails, so clients must reach it
+		p.setGate(c, true, commandWorks, time.Time{})
+	default:
 		serves := c.active && c.gate.Status == corev1.ConditionTrue
 		open := serves || strings.HasPrefix(c.workload, "StatefulSet/")
-		p.setGate(c, open, c.gateReason(), time.Time{})
+		p.setGate(c, open, c.gateReason(), p.passingSince(c))
 	}
 }
 

@@ -30,6 +30,9 @@ func (m modelOwners) Get(_ context.Context, key client.ObjectKey, object client.
 	case *appsv1.ReplicaSet:
 		set.Spec.MinReadySeconds = minReady
 		number := strings.TrimPrefix(key.Name, "orders-r")
+		if key.Name == m.c.revisionName(m.c.newest) {
+			number = "99" // a rollback gives an old ReplicaSet the highest number
+		}
 		set.OwnerReferences = []metav1.OwnerReference{{Kind: "Deployment", Name: "orders", Controller: new(true)}}
 		if slices.Contains(m.c.orphaned, key.Name) {
 			set.OwnerReferences = nil
@@ -84,6 +87,9 @@ func (c *cluster) keepsWorking(revision int) bool {
 	p := c.holder
 	return p != nil && p.revision == revision && !c.run(2*time.Minute, func() bool { return !c.answers(p) })
 }
+
+// ownedPodServes reports whether the holder is a Ready Pod of the workload, so that each Service reaches it.
+func (c *cluster) ownedPodServes() bool { return slices.Contains(c.that(c.available), c.holder) }
 
 // The rules of docs/internals/controller.md#stray-pods.
 func TestAGoodReleaseReplacesStrayPods(t *testing.T) {
@@ -201,5 +207,86 @@ func TestAStrayPodIsAFallbackUntilAReleasePasses(t *testing.T) {
 	c.newest++
 	if c.run(5*time.Minute, func() bool { return slices.Contains(c.leftBehind, c.holder) }) {
 		t.Error("the stray Pod wins after a failed start, while the good Pod still rests")
+	}
+}
+
+func TestTheReplacementOfARelabelledHolderOutlastsABrokenRelease(t *testing.T) {
+	t.Parallel()
+	for seed := range longSeeds() {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			s := newScenario(seed)
+			s.kind, s.replicas, s.surge, s.unavailable = "ReplicaSet", oneOf(s.random, 1, 1, 2), 1, 0
+			s.probes[0].readiness = true
+			s.release = oneOf(s.random, app{exits: true, code: 1}, app{neverListens: true})
+			c := installed(t, s, true)
+			c.newest--
+			c.relabel(c.holder)
+			c.run(seconds(1+c.random.Int32N(45)), never)
+			c.newest++
+			if !c.keepsWorking(1) || !c.ownedPodServes() {
+				t.Errorf("no owned Pod of the good revision is active and Ready: %+v", s)
+			}
+		})
+	}
+}
+
+func TestTheReplacementOfARelabelledHolderIsReadyAtOnce(t *testing.T) {
+	c := surging(t, probeSet{readiness: true}, app{})
+	c.newest--
+	for _, p := range c.pods {
+		c.relabel(p)
+	}
+	if !c.run(5*time.Second, c.rolledOut) {
+		t.Error("the Service has no endpoint, although the revision has passed its trial")
+	}
+}
+
+func TestARollbackToAStrayPodsRevisionGetsATrial(t *testing.T) {
+	c := surging(t, probeSet{readiness: true}, app{})
+	c.relabel(c.holder)
+	if !c.keepsWorking(2) {
+		t.Fatal("the release does not work")
+	}
+	c.newest--
+	c.runWorkloadController()
+	for _, p := range c.pods {
+		p.app.neverListens = !c.old(p) // the database has changed since
+	}
+	if !c.keepsWorking(2) {
+		t.Error("a revision that no longer works replaces the good one")
+	}
+}
+
+// overtaken returns a cluster whose only Pod has not passed its trial when a broken release arrives.
+func overtaken(t *testing.T, release app) *cluster {
+	t.Helper()
+	release.listensAfter = 5 * time.Second
+	c := surging(t, probeSet{readiness: true}, release)
+	c.replicas, c.surge = 1, 1
+	c.newest--
+	for _, p := range c.pods {
+		c.delete(p)
+	}
+	c.run(time.Second, never)
+	c.newest++
+	return c
+}
+
+func TestAnOldPodThatWorksBecomesReady(t *testing.T) {
+	c := overtaken(t, app{exits: true, code: 1})
+	if !c.keepsWorking(1) || !c.ownedPodServes() {
+		t.Error("the good Pod is not active and Ready")
+	}
+}
+
+func TestARollbackThatChangesNoPodCompletes(t *testing.T) {
+	c := overtaken(t, app{neverListens: true})
+	c.run(5*time.Minute, never)
+	if len(c.that(c.available)) > 0 {
+		t.Fatal("a Pod is Ready, so the rollback would delete the other one")
+	}
+	c.newest--
+	if !c.run(time.Minute, c.rolledOut) {
+		t.Error("the controller has not noticed the rollback")
 	}
 }

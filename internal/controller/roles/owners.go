@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +15,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// An owner can change while no Pod does, and the controller may not watch owners. So it reads them again.
+const (
+	recheckRollout = 10 * time.Second // a rollback makes an old revision the newest
+	recheckOrphans = time.Minute      // a workload adopts a ReplicaSet
 )
 
 // owners reads the owners of an election's Pods, for one plan.
@@ -31,7 +39,23 @@ func (f *facts) readOwners(ctx context.Context, live client.Reader) (err error) 
 		return err
 	}
 	f.newest, err = r.newestRevisions(ctx, f.pods, f.strays)
+	f.recheckOwners = f.ownersValidFor()
 	return err
+}
+
+// ownersValidFor returns how long a plan may rely on the owners. Zero means until a Pod changes.
+func (f *facts) ownersValidFor() time.Duration {
+	old := func(pod *corev1.Pod) bool {
+		newest, known := f.newest[workloadOf(pod)]
+		return known && podview.Revision(pod) != newest.name && !podview.Finished(pod) && !slices.Contains(f.strays, pod)
+	}
+	switch {
+	case slices.ContainsFunc(f.pods, old):
+		return recheckRollout
+	case slices.ContainsFunc(f.strays, func(pod *corev1.Pod) bool { return !podview.HasLostOwner(pod) }):
+		return recheckOrphans
+	}
+	return 0
 }
 
 // strays counts a ReplicaSet as owned if it is gone, because Kubernetes then deletes its Pods.

@@ -22,6 +22,8 @@ type facts struct {
 	machines  map[types.UID]machines.Status // by Pod
 	roleLabel string
 	now       time.Time
+	// recheckOwners is the time until strays and newest must be read again. Zero means never.
+	recheckOwners time.Duration
 
 	lastSightings sightings
 	lastStrayWait strayWait
@@ -74,6 +76,7 @@ func makePlan(f facts) plan {
 	p.planCordons()
 	p.planStrayHolder()
 	p.planReliefs()
+	p.requeue(f.recheckOwners)
 	p.move = choose(p.proposed)
 	return p.plan
 }

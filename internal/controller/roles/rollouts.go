@@ -74,7 +74,7 @@ func (p *planner) planUpdate(u update) {
 	p.recordTrial(u, state)
 
 	for _, c := range u.old {
-		p.gateOld(c)
+		p.gateOld(u, c)
 	}
 	mustMove := state == trialPending
 	for _, c := range u.current {

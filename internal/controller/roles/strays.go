@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -20,9 +21,6 @@ const (
 	strayTooLong = 30 * time.Second
 	// mostDoublings limits the wait after hand-overs in vain to about half an hour.
 	mostDoublings = 6
-	// recheckOwners notices that a ReplicaSet has an owner again. That changes no Pod, and the controller
-	// may not watch ReplicaSets.
-	recheckOwners = time.Minute
 )
 
 // strayWait is what one plan passes to the next while no owned Pod is active.
@@ -50,6 +48,14 @@ func (p *planner) isFallback(c candidate) bool {
 	return c.canFallBack() && !slices.ContainsFunc(p.candidates, candidate.supersedesStrays)
 }
 
+// inheritsProofOf reports whether a stray fallback has passed the trial of this Pod's revision. Otherwise a
+// workload would lose its proof with its only Pod, and the replacement would be unready and no fallback.
+func (c candidate) inheritsProofOf(fallback candidate) bool {
+	same := func(label string) bool { return c.Labels[label] != "" && c.Labels[label] == fallback.Labels[label] }
+	sameTemplate := same(appsv1.ControllerRevisionHashLabelKey) || slices.ContainsFunc(podview.HashLabels, same)
+	return fallback.stray && fallback.gateReason() == commandWorks && sameTemplate
+}
+
 func (p *planner) liveStrays() []candidate {
 	return filter(p.candidates, func(c candidate) bool { return c.stray && c.alive })
 }
@@ -62,10 +68,7 @@ func (p *planner) rankStrays() {
 			p.lower[c.UID] = ofOldRevision
 		}
 		if c.gateReason() == "" { // an orphaned ReplicaSet still makes Pods, which must become Ready
-			p.gateOld(c)
-		}
-		if !podview.HasLostOwner(c.Pod) {
-			p.requeue(recheckOwners)
+			p.setGate(c, true, oldRevision, time.Time{})
 		}
 	}
 }

@@ -27,7 +27,10 @@ func (p *planner) stateOf(u update) revisionState {
 	gated := filter(u.current, func(c candidate) bool { return waitsForCommand(c.Pod) })
 	proof := noTrial
 	for _, c := range gated {
-		if c.gateReason().isProof() {
+		switch {
+		case slices.ContainsFunc(u.fallbacks, c.inheritsProofOf):
+			proof = trialPassed
+		case c.gateReason().isProof():
 			proof = c.gateReason().proof()
 		}
 	}

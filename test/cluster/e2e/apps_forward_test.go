@@ -33,6 +33,7 @@ var forwardStories = []story{
 	{"forward-sick", "probes the app of each Pod, and not the forwarder", probesOwnApp},
 	{"forward-other-container", "runs with a second container that listens at the app's port", leavesPortToContainer},
 	{"stray-relabelled", "runs a fix, and stops a broken release, beside a stray relabelled Pod", replacesRelabelledPod},
+	{"stray-only-pod", "serves from a stray Pod's replacement after a broken release", keepsReplacementOfOnlyPod},
 	{"stray-orphaned", "runs the new version beside the stray Pod of an orphaned ReplicaSet", replacesOrphanedReplicaSet},
 	{"example-mosquitto", "keeps the clients of mosquitto on one broker", mosquittoExample},
 	{"example-nginx", "serves from one nginx, and from another one after a deletion", nginxExample},

@@ -22,6 +22,14 @@ func (a *app) servedBy(version string) (pod string) {
 	return pod
 }
 
+// failTrial applies a broken version, and waits until it has failed its trial.
+func (a *app) failTrial(patches ...string) {
+	a.applyServer("broken", append(patches, container("command: [sh, -c, 'exit 1']"))...)
+	a.Eventually(func() string {
+		return a.kubectl("get", "events", "--field-selector=reason=CommandFailed", "--output=name")
+	}).ShouldNot(BeEmpty(), "the broken version has failed no trial")
+}
+
 func replacesRelabelledPod(a *app) {
 	a.applyServer("first")
 	a.rolledOut()
@@ -34,13 +42,27 @@ func replacesRelabelledPod(a *app) {
 	a.servedBy("fixed")
 	a.expectStrayNote(examined)
 
-	a.applyServer("broken", container("command: [sh, -c, 'exit 1']"))
-	a.Eventually(func() string {
-		return a.kubectl("get", "events", "--field-selector=reason=CommandFailed", "--output=name")
-	}).ShouldNot(BeEmpty(), "the broken version has failed no trial")
+	a.failTrial()
 	a.servedBy("fixed")
 	out, err := a.try("kubectl", "rollout", "status", "deployment/nginx", "--timeout=5s")
 	a.Expect(err).To(HaveOccurred(), out)
+}
+
+func keepsReplacementOfOnlyPod(a *app) {
+	a.applyServer("first", oneReplica)
+	a.rolledOut()
+	a.visit("/")
+	examined := a.server()
+	a.kubectl("label", "pod", examined, "app=examine", "--overwrite")
+	a.Eventually(func() string {
+		return a.kubectl("get", "pods", "--selector=app=nginx",
+			`--output=jsonpath={.items[*].status.conditions[?(@.type=="podlease.io/command-works")].reason}`)
+	}).ShouldNot(BeEmpty(), "the controller has seen no replacement")
+
+	a.failTrial(oneReplica)
+	a.servedBy("first")
+	a.kubectl("delete", "pod", examined)
+	a.Expect(a.servedBy("first")).NotTo(Equal(examined))
 }
 
 func replacesOrphanedReplicaSet(a *app) {
