@@ -158,6 +158,8 @@ quorumDefaults:
   keyPrefix: ""
   # -- Namespaces that may use the quorum: a list of names, or a label selector. Default: all namespaces.
   namespaces: []
+  # -- Give new sidecars port 6379 of deployed nodes, in spite of `deploy.tls.enabled`. Set it while you turn TLS on, until all Redis Pods have the new port.
+  deferTLS: false
   deploy:
     # -- Let the chart deploy the Redis nodes. Default: true for the quorum `default` unless it has nodes.
     enabled:

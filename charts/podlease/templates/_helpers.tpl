@@ -104,6 +104,10 @@
 {{- if and $q.deploy.tls.only (not $q.deploy.tls.enabled) -}}
 {{- fail (printf "quorums.%s.deploy.tls.only: set deploy.tls.enabled=true too: the nodes would have no port" $name) -}}
 {{- end -}}
+{{- /* deferTLS is outside deploy, because a change there can restart the Redis Pods: see podlease.redisTimes. */ -}}
+{{- if and $q.deploy.tls.only $q.deferTLS -}}
+{{- fail (printf "quorums.%s.deferTLS: new sidecars would use port 6379, which deploy.tls.only closes: first set deferTLS=false and restart all workloads, as in %s/blob/main/docs/redis.md#turn-tls-on" $name $.Chart.Home) -}}
+{{- end -}}
 {{- if not $q.copySecret -}}
 {{- fail (printf "quorums.%s.copySecret: set it to true: the controller makes a Redis user for each namespace, so only it can write the Secrets" $name) -}}
 {{- end -}}
@@ -113,7 +117,7 @@
 {{- end -}}
 {{- $redis := include "podlease.redisName" (list $ $name) -}}
 {{- $domain := printf "%s.%s.svc" $redis $.Release.Namespace -}}
-{{- $address := ternary "rediss://%s-%d.%s:6380" "%s-%d.%s:6379" $q.deploy.tls.enabled -}}
+{{- $address := ternary "rediss://%s-%d.%s:6380" "%s-%d.%s:6379" (and $q.deploy.tls.enabled (not $q.deferTLS)) -}}
 {{- $nodes := list -}}
 {{- range $i := until (int $q.deploy.replicas) -}}
 {{- $nodes = append $nodes (printf $address $redis $i $domain) -}}

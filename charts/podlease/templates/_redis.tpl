@@ -85,8 +85,7 @@ whatever size a user has given the StatefulSet since. Arguments: (list . $quorum
 {{- define "podlease.checkReplicas" -}}
 {{- $root := index . 0 -}}
 {{- $q := index . 2 -}}
-{{- $config := lookup "v1" "ConfigMap" $root.Release.Namespace (include "podlease.controller" $root) | dig "data" "config.yaml" "" | fromYaml -}}
-{{- $installed := dig "quorums" (index . 1) dict $config -}}
+{{- $installed := include "podlease.installedQuorum" . | fromJson -}}
 {{- if eq (dig "aclSecretName" "" $installed) $q.aclSecretName -}}
 {{- $have := len $installed.nodes -}}
 {{- $want := len $q.nodes -}}
@@ -96,10 +95,17 @@ whatever size a user has given the StatefulSet since. Arguments: (list . $quorum
 {{- end -}}
 {{- end -}}
 
+{{/* A quorum in the controller's live configuration, as JSON. Arguments: (list . $quorumName). */}}
+{{- define "podlease.installedQuorum" -}}
+{{- $root := index . 0 -}}
+{{- $config := lookup "v1" "ConfigMap" $root.Release.Namespace (include "podlease.controller" $root) | dig "data" "config.yaml" "" | fromYaml -}}
+{{- dig "quorums" (index . 1) dict $config | toJson -}}
+{{- end -}}
+
 {{/*
 Stops an upgrade that closes the port of running sidecars, which keep their addresses for life. If the live
-Service has both ports, new sidecars use TLS, so only the plain port may close. The Service and the ACL Secret
-outlast an uninstall. Arguments: (list . $quorumName $quorum).
+Service has both ports, only the plain one may close, and only when new sidecars no longer get it. The Service
+and the ACL Secret outlast an uninstall. Arguments: (list . $quorumName $quorum).
 */}}
 {{- define "podlease.checkPorts" -}}
 {{- $root := index . 0 -}}
@@ -110,8 +116,9 @@ outlast an uninstall. Arguments: (list . $quorumName $quorum).
 {{- $open = append $open (int .port) -}}
 {{- end -}}
 {{- $closesTLS := and (has 6380 $open) (not $q.deploy.tls.enabled) -}}
-{{- $closesOnlyPort := and (has 6379 $open) (not (has 6380 $open)) $q.deploy.tls.only -}}
-{{- if and (or $closesTLS $closesOnlyPort) (include "podlease.hasNamespaceUser" (list $root $q)) -}}
+{{- $injectsPlainPort := (include "podlease.installedQuorum" . | fromJson).nodes | join "," | hasSuffix ":6379" -}}
+{{- $closesPlain := and (has 6379 $open) (or (not (has 6380 $open)) $injectsPlainPort) $q.deploy.tls.only -}}
+{{- if and (or $closesTLS $closesPlain) (include "podlease.hasNamespaceUser" (list $root $q)) -}}
 {{- $keep := ternary "pass the values of the installation that has left these Redis Pods, because --reuse-values cannot find them" "keep your values with --reuse-values" $root.Release.IsInstall -}}
 {{- $change := ternary "off" "on" $closesTLS -}}
 {{- fail (printf "quorums.%s.deploy.tls: these values close port %d of %s, so the apps of all sidecars that use it would stop: %s; to turn TLS %s, follow %s/blob/main/docs/redis.md#turn-tls-%s" $name (ternary 6380 6379 $closesTLS) $q.redis $keep $change $root.Chart.Home $change) -}}

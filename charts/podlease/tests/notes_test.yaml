@@ -10,7 +10,11 @@ tests:
   - matchRegexRaw: {pattern: "WARNING: one Redis node"}
 - it: say that passwords cross the network in clear text
   asserts:
-  - matchRegexRaw: {pattern: "clear text.*quorums.default.deploy.tls.enabled=true"}
+  - matchRegexRaw: {pattern: "clear text.*\\n.*redis.md#turn-tls-on"}
+- it: name the next step while TLS is deferred
+  set: {quorums.default: {deferTLS: true, deploy: {tls: {enabled: true}}}}
+  asserts:
+  - matchRegexRaw: {pattern: "clear text.*\\nquorums.default.deferTLS=false"}
 - it: name the value that must change in steps, so that nobody thinks of Kubernetes' nodes
   asserts:
   - matchRegexRaw: {pattern: "quorums.default.deploy.replicas.*one Redis Pod at a time"}

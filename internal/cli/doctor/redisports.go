@@ -68,7 +68,8 @@ func (e *examination) plainPorts(context.Context) (success string, err error) {
 				Name: "redis-plain-port", Verdict: redischeck.Fit, Docs: redisPortClosed.docs(),
 				Found: fmt.Sprintf("these workloads still use port %d (without TLS) of quorum %s: %s",
 					plainPort, quorum, strings.Join(workloads, ", ")),
-				Advice: "before you set tls.only, restart them with kubectl rollout restart, and let Jobs end",
+				Advice: "when all Redis Pods have the TLS port, turn the chart's deferTLS off if it is on; then restart " +
+					"these workloads with kubectl rollout restart, and let Jobs end, before you set tls.only",
 			})
 		}
 	}

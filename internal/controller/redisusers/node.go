@@ -87,6 +87,9 @@ func (n *Node) dialTLS(base *tls.Config) func(context.Context, string, string) (
 	}
 }
 
+// UsesTLS reports whether the address asks for TLS.
+func (n *Node) UsesTLS() bool { return n.client.Options().TLSConfig != nil }
+
 // Close closes the connection.
 func (n *Node) Close() { _ = n.client.Close() }
 

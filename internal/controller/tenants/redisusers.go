@@ -120,10 +120,12 @@ func (u *RedisUsers) Credentials(namespace string) (map[string][]byte, error) {
 	return u.keys.credentials(redisusers.NameFor(namespace)), nil
 }
 
-// secretKeys returns the keys of a namespace's Secret.
+// secretKeys returns the keys of a namespace's Secret that a new sidecar reads.
 func (u *RedisUsers) secretKeys() []string {
 	keys := []string{"username", "password"}
-	if u.Authorities != nil {
+	// With the chart's deferTLS, the nodes have a certificate, but their addresses are still plain. A
+	// sidecar refuses to start with an authority that no address uses.
+	if u.Authorities != nil && slices.ContainsFunc(u.Nodes, (*redisusers.Node).UsesTLS) {
 		keys = append(keys, authorities)
 	}
 	return keys

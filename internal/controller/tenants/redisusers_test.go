@@ -223,3 +223,23 @@ func TestUnusedObjectsStayForTheGracePeriod(t *testing.T) {
 		}
 	})
 }
+
+func TestASidecarGetsTheAuthorityOnlyForAnAddressWithTLS(t *testing.T) {
+	for address, want := range map[string]string{
+		"127.0.0.1:6379":          "username password",
+		"rediss://127.0.0.1:6380": "username password ca.crt",
+	} {
+		node, err := redisusers.NewNode(address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(node.Close)
+		users := NewRedisUsers(RedisUsersOptions{
+			Nodes:       []*redisusers.Node{node},
+			Authorities: func(_ context.Context, known []byte) ([]byte, error) { return known, nil },
+		}, prometheus.NewRegistry())
+		if got := strings.Join(users.secretKeys(), " "); got != want {
+			t.Errorf("a sidecar of %s reads %q, want %q", address, got, want)
+		}
+	}
+}

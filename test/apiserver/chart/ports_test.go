@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 
 	"github.com/podlease/podlease/internal/controller/redisusers"
 	"github.com/podlease/podlease/internal/testkit/release"
@@ -35,10 +36,21 @@ func refusesClosedPort(i installation) {
 	i.Expect(i.redisPorts()).To(ConsistOf("6379", "6380"))
 	i.Expect(i.tryInstall(chart, slip)).To(refusal("turn-tls-off"), "new sidecars use TLS")
 
-	i.follow("Turn TLS off")
+	i.follow(documented(i.t, "redis.md", "Turn TLS off", "sh")...)
 	i.Expect(i.redisPorts()).To(ConsistOf("6379"))
 	i.Expect(i.tryInstall(chart, production)).To(refusal("turn-tls-on"))
-	i.follow("Turn TLS on")
+
+	steps := documented(i.t, "redis.md", "Turn TLS on", "sh")
+	i.follow(steps[0])
+	i.Expect(i.redisPorts()).To(ConsistOf("6379", "6380"))
+	i.Expect(i.controllerConfig()).NotTo(ContainSubstring("rediss://"), "the Redis Pods do not have that port yet")
+	i.Expect(i.tryInstall(chart, production)).To(refusal("turn-tls-on"), "step 2 is skipped")
+	redisTemplate := []string{"get", "statefulset/podlease-redis-default", "--output=jsonpath={.spec.template}"}
+	before := i.kubectl(redisTemplate...)
+	i.follow(steps[1])
+	i.Expect(i.controllerConfig()).To(ContainSubstring("rediss://"))
+	i.Expect(i.kubectl(redisTemplate...)).To(Equal(before), "step 2 must restart no Redis Pod")
+	i.follow(steps[2])
 	i.Expect(i.redisPorts()).To(ConsistOf("6380"))
 
 	i.writeUsers()
@@ -56,13 +68,18 @@ func (i installation) redisPorts() []string {
 	return i.kubectl("get", "service", "podlease-redis-default", "--output=jsonpath={.spec.ports[*].port}")
 }
 
-// follow runs the commands of a section of docs/redis.md. No Pod runs here, so it omits the waits and
-// the commands for workloads.
-func (i installation) follow(heading string) {
+func (i installation) controllerConfig() string {
+	return strings.Join(i.kubectl("get", "configmap/podlease-controller", "--output=jsonpath={.data}"), " ")
+}
+
+// follow runs commands of docs/redis.md. No Pod runs here, so it omits the waits and the commands for
+// workloads.
+func (i installation) follow(steps ...string) {
 	const tools = `helm() { "$HELM" "${@/--wait/--disable-openapi-validation}"; }
 kubectl() { [[ $2 == shop || $3 == rollout ]] || "$KUBECTL" "$@"; }
+sleep() { :; }
 `
-	for _, commands := range documented(i.t, "redis.md", heading, "sh") {
+	for _, commands := range steps {
 		cmd := exec.CommandContext(i.t.Context(), "bash", "-euc", tools+commands)
 		cmd.Dir = "../../.."
 		cmd.Env = slices.Concat(os.Environ(), []string{

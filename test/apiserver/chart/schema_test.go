@@ -156,6 +156,8 @@ func TestChartExplainsWrongValues(t *testing.T) {
 		"metrics.podMonitor.relabelings[0].target_label=team":             "'target_label' not allowed",
 		"metrics.prometheusRule.alertLabels.my-team=a":                    "'my-team' does not match",
 		"serviceAccount.create=false":                                     "serviceAccount.name: give the name",
+
+		strings.Join(onlyTLS, ",") + ",quorums.default.deferTLS=true": "first set deferTLS=false",
 	} {
 		if _, err := render(t, "1.37.0", value); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("--set %s: error %v, want one with %q", value, err, message)

@@ -114,13 +114,29 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 		rolledOut(ctx, shop, orders)
 		steps := documented("redis.md", "Turn TLS on")
 		Expect(steps).To(HaveLen(3))
-		for i, step := range steps {
-			before := w.works(ctx)
-			shell(ctx, step)
-			if restarts := i == 1; !restarts {
-				w.staysIn(ctx, before)
-			}
+
+		// The Redis Pods keep their old ports until the partition is gone, however slow this machine is.
+		partition := func(first string) {
+			kubectl(ctx, "patch", "statefulset/podlease-redis-default", "--namespace", system,
+				"--patch=spec: {updateStrategy: {rollingUpdate: {partition: "+first+"}}}")
 		}
+		partition("3")
+		shell(ctx, steps[0])
+		rolledOut(ctx, system, "deployment/podlease-controller")
+		eventuallyGet(ctx, system, "pods", "{..deletionTimestamp}").Should(BeEmpty())
+
+		By("replacing all Pods of the workload during step 1")
+		kubectl(ctx, "delete", "pods", "--namespace", shop, "--selector=app=orders")
+		before := w.works(ctx)
+		Expect(get(ctx, system, "pods", "{..containerPort}")).NotTo(ContainSubstring("6380"))
+		partition("0")
+		rolledOut(ctx, system, "statefulset/podlease-redis-default")
+		w.staysIn(ctx, before)
+
+		shell(ctx, steps[1])
+		before = w.works(ctx)
+		shell(ctx, steps[2])
+		w.staysIn(ctx, before)
 		Expect(testcluster.Run(ctx, "", "kubectl", "exec", redisPod(0), "--namespace", system, "--", "redis-cli", "PING")).
 			Error().To(MatchError(ContainSubstring("Connection refused")))
 		serves(ctx, w.handsOver(ctx, shop))
