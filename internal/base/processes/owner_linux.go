@@ -44,7 +44,7 @@ func RetryAsOwner(pid int, call func() error) error {
 type thread struct {
 	user        int
 	dumpable    int // without it, even root cannot open this process's files in /proc
-	deathSignal int32
+	deathSignal uint32
 }
 
 func currentThread() thread {

@@ -22,7 +22,7 @@ type Command interface {
 }
 
 // ProcessTree is a running command with all processes that it started. No method blocks.
-type ProcessTree interface {
+type ProcessTree interface { //nolint:interfacebloat // one method for each effect and event
 	// Order sends an order to the keeper, which enforces its schedule even if the guard is frozen.
 	Order(o stopping.Order)
 	// Kill sends SIGKILL to all processes. It reports whether the kernel has accepted that.

@@ -132,7 +132,8 @@ func (j *job) commandStopped(t *tree, sig syscall.Signal) {
 func (j *job) check(t *tree) {
 	j.passOn(t)
 	childStopped := func(pid int) bool {
-		return pid != t.group() && processes.GroupOf(pid) == t.group() && strings.HasPrefix(processes.Status(pid, "State"), "T")
+		childInGroup := pid != t.group() && processes.GroupOf(pid) == t.group()
+		return childInGroup && strings.HasPrefix(processes.Status(pid, "State"), "T")
 	}
 	childWaits := func() bool { return j.guardHasTerminal() && slices.ContainsFunc(t.processes(), childStopped) }
 	if t.suspended || childWaits() {

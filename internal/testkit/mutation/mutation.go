@@ -35,7 +35,8 @@ type Program struct{ path, dir string }
 func (all Mutants) Build(t *testing.T, dir string) Program {
 	t.Helper()
 	p := Program{filepath.Join(t.TempDir(), "mutants"), dir}
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", all.Overlay(t), "-o", p.path, dir)
+	overlay := all.Overlay(t)
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", p.path, dir)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the mutants: %v\n%s", err, out)
 	}
