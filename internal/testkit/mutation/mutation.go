@@ -82,16 +82,17 @@ func (all Mutants) Overlay(t *testing.T) string {
 func (all Mutants) changedFiles() (map[string]string, error) {
 	texts := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		bodies := map[function]string{}
+		changed := map[function]string{}
 		for _, e := range all[name] {
 			f, err := e.function()
 			if err != nil {
 				return nil, fmt.Errorf("mutant %q: %w", name, err)
 			}
-			bodies[f] = strings.Replace(cmp.Or(bodies[f], f.body), e.Old, e.New, 1)
+			changed[f] = strings.Replace(cmp.Or(changed[f], f.text), e.Old, e.New, 1)
 		}
 
-		for f, body := range bodies {
+		for f, text := range changed {
+			body := "{" + strings.TrimPrefix(text, f.head)
 			if !f.hasResults {
 				body = "{\n" + body + "\nreturn\n}"
 			}
@@ -104,10 +105,10 @@ func (all Mutants) changedFiles() (map[string]string, error) {
 	return texts, nil
 }
 
-// function is a function of the unchanged source. Both head and body have its opening brace.
+// function is a function of the unchanged source. Its text begins with head, up to the opening brace.
 type function struct {
 	file, source, pkg string
-	head, body        string
+	head, text        string
 	hasResults        bool
 }
 
@@ -134,11 +135,10 @@ func (e Edit) function() (function, error) {
 		if !ok {
 			continue
 		}
-		brace := offset(f.Body.Lbrace)
-		if body := source[brace:offset(f.End())]; strings.Contains(body, e.Old) {
+		if text := source[offset(f.Pos()):offset(f.End())]; strings.Contains(text, e.Old) {
 			return function{
 				file: e.File, source: source, pkg: file.Name.Name,
-				head: source[offset(f.Pos()) : brace+1], body: body, hasResults: f.Type.Results != nil,
+				head: source[offset(f.Pos()) : offset(f.Body.Lbrace)+1], text: text, hasResults: f.Type.Results != nil,
 			}, nil
 		}
 	}
