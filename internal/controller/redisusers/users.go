@@ -145,7 +145,7 @@ func line(name, rules string) string { return "user " + name + " " + rules + "\n
 // Size returns how many bytes a namespace needs in the file during a rotation of the passwords.
 func (l Locks) Size(namespace string) int {
 	name := NameFor(namespace)
-	anyKey := []byte{0}
+	anyKey := make([]byte, sha256.Size) // a short key would panic with GODEBUG=fips140=only
 	duringRotation := Keys{Present: anyKey, Previous: anyKey}
 	return len(line(name, rules(duringRotation, name, l.rights(namespace))))
 }
