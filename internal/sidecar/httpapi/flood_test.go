@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,8 +19,16 @@ import (
 	"github.com/podlease/podlease/internal/testkit/need"
 )
 
-// flood is how many connections the test opens. Each is a file on both sides.
-const flood = 4000
+// floodSize returns how many connections the test opens. Each is a file on both sides. With a limit of
+// 1024 files, they are still twice as many as the server keeps.
+func floodSize(t *testing.T) uint64 {
+	t.Helper()
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		t.Fatal(err)
+	}
+	return min(4000, files.Cur/2)
+}
 
 // remoteAddress returns an address of this machine that is not loopback.
 func remoteAddress(t *testing.T) string {
@@ -51,7 +60,7 @@ func TestServerAnswersDuringAFloodOfConnections(t *testing.T) {
 	}()
 
 	var idle []net.Conn
-	for range flood {
+	for range floodSize(t) {
 		c, err := net.Dial("tcp", net.JoinHostPort(remote, port))
 		if err != nil {
 			t.Fatal(err)
