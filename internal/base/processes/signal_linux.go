@@ -13,7 +13,7 @@ import (
 )
 
 // Signal sends a signal to a process, as that process's user if necessary. It returns an error only
-// if the kernel refuses, and the process can still work.
+// if the kernel refuses, and the process can still work. As in kill(2), a negative pid is a group.
 func Signal(pid int, sig syscall.Signal) error {
 	return refusal(pid, RetryAsOwner(pid, func() error { return syscall.Kill(pid, sig) }))
 }
@@ -59,19 +59,26 @@ func mayChangeUser() bool {
 
 // refusal explains an error of kill(2), or returns nil if the process needs no signal.
 func refusal(pid int, err error) error {
-	if err == nil || errors.Is(err, syscall.ESRCH) || dying(pid) {
+	if err == nil || errors.Is(err, syscall.ESRCH) {
 		return nil
 	}
 	cure := "allow signals in the profile of AppArmor, SELinux or seccomp"
 	if errors.Is(err, syscall.EPERM) {
 		cure = "run podlease exec as that process's user, or as root with the capability CAP_KILL"
 	}
-	return fmt.Errorf("signal to process %d (%q): %w: %s", pid, Status(pid, "Name"), err, cure)
+	switch {
+	case pid < 0: // Dying finds no such process, and would hide the refusal
+		return fmt.Errorf("signal to process group %d: %w: %s", -pid, err, cure)
+	case Dying(pid):
+		return nil
+	default:
+		return fmt.Errorf("signal to process %d (%q): %w: %s", pid, Status(pid, "Name"), err, cure)
+	}
 }
 
-// dying reports whether a process will run no more code. It asks each thread, because a process looks
+// Dying reports whether a process will run no more code. It asks each thread, because a process looks
 // like a zombie as soon as its first thread has exited.
-func dying(pid int) bool {
+func Dying(pid int) bool {
 	threads := Threads(pid)
 	if len(threads) == 0 || !Visible() { // the mount option hidepid hides a process that lives
 		return GroupOf(pid) < 0

@@ -3,7 +3,6 @@ package keeper
 import (
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -190,9 +189,8 @@ func (t *tree) check() {
 
 // ended reports whether the command has started, and the guard sees no process of it that runs.
 func (t *tree) ended() bool {
-	return t.status.PID != 0 && !slices.ContainsFunc(t.processes(), func(pid int) bool {
-		return !strings.HasPrefix(processes.Status(pid, "State"), "Z")
-	})
+	runs := func(pid int) bool { return !processes.Dying(pid) }
+	return t.status.PID != 0 && !slices.ContainsFunc(t.processes(), runs)
 }
 
 func (t *tree) killKeeper() {

@@ -78,14 +78,21 @@ var _ = Describe("A container whose first process may not kill the command", fun
 		old.expectExitCode(ctx, 137)
 	}, SpecTimeout(behaviour.Timeout))
 
-	It("ends when the keeper is killed", func(ctx SpecContext) {
-		c := newLockDir().startIn(asFirstProcess(belowSudo()), "app", otherUserWorks+"wait", contend("me", nodes(1))...)
+	DescribeTable("ends when the keeper is killed", func(ctx SpecContext, ownProc bool) {
+		wrapper := asFirstProcess(belowSudo())
+		if !ownProc {
+			wrapper = slices.DeleteFunc(wrapper, func(word string) bool { return word == "--mount-proc" })
+		}
+		c := newLockDir().startIn(wrapper, "app", otherUserWorks+"wait", contend("me", nodes(1))...)
 		c.expectReady(ctx)
 		keeper := exectest.KeeperOf(exectest.ChildrenOf(c.PID())[0])
 		Expect(keeper).NotTo(BeZero())
 		Expect(syscall.Kill(keeper, syscall.SIGKILL)).To(Succeed())
 		c.expectExitCode(ctx, 137)
-	}, SpecTimeout(behaviour.Timeout))
+	},
+		Entry("with its own /proc", true, SpecTimeout(behaviour.Timeout)),
+		Entry("with the /proc of another namespace", false, SpecTimeout(behaviour.Timeout)),
+	)
 
 	DescribeTable("records a successful run, and ends with its leftover", func(ctx SpecContext, hasSidecar bool) {
 		dir, redis := newLockDir(), nodes(1)
