@@ -32,10 +32,7 @@ func (w Workload) needsProcessOne(Cluster) []podplan.Finding {
 	if !w.Exec || w.App == nil {
 		return nil
 	}
-	command := w.App.Command
-	if len(command) == 0 {
-		command = podsettings.ParseCommand(w.Pod.Annotations[annotations.Command])
-	}
+	command := podsettings.AppCommand(w.App.Command, w.Pod.Annotations[annotations.Command])
 	program := ProcessOne(slices.Concat(command, w.App.Args))
 	if program == "" {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -38,17 +39,14 @@ func unwrapped(words []string) []string {
 	return slices.Delete(words, start, start+slices.Index(words[start:], "--")+1)
 }
 
-// appCommand returns the container's own command, or else that of podlease.io/command.
+// appCommand returns the app's command, and warns if that is not the one of podlease.io/command.
 func (p *Plan) appCommand() []string {
-	own, annotated := p.App.Command, p.Set.Command()
-	if len(own) == 0 {
-		return annotated
-	}
-	if len(annotated) > 0 && !slices.Equal(own, annotated) {
+	command := podsettings.AppCommand(p.App.Command, p.Set.Value(annotations.Command))
+	if annotated := p.Set.Command(); len(annotated) > 0 && !slices.Equal(command, annotated) {
 		p.Warn("%s has no effect, because container %q has its own command: "+
 			"remove it, or name the app in %s", annotations.Command, p.App.Name, annotations.AppContainer)
 	}
-	return own
+	return command
 }
 
 // missingCommand names the parts of the image that make the command, because Kubernetes ignores

@@ -86,11 +86,8 @@ func (p *planner) chooseCommand() {
 // command returns all words that podlease will run.
 func (p *planner) command() []string {
 	app := p.today.App
-	if len(app.Command) > 0 {
-		return slices.Concat(app.Command, app.Args)
-	}
 	value := cmp.Or(p.Annotations[annotations.Command], p.today.Template.Annotations[annotations.Command])
-	return slices.Concat(podsettings.ParseCommand(value), app.Args)
+	return slices.Concat(podsettings.AppCommand(app.Command, value), app.Args)
 }
 
 // envCommand is the command for an image without an entrypoint.

@@ -16,6 +16,14 @@ var errCommand = errors.New(`must be a JSON array of strings that begins with th
 // Command returns the command of podlease.io/command, or nil.
 func (s *Set) Command() []string { return ParseCommand(s.Value(annotations.Command)) }
 
+// AppCommand returns a container's own command, or else that of podlease.io/command.
+func AppCommand(own []string, annotation string) []string {
+	if len(own) > 0 {
+		return own
+	}
+	return ParseCommand(annotation)
+}
+
 func checkCommand(v string) error {
 	if command := ParseCommand(v); len(command) == 0 || command[0] == "" {
 		return errCommand
