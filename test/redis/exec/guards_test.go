@@ -88,6 +88,19 @@ var _ = Describe("A command under a valid lease", func() {
 		Expect(shell.Close()).To(Succeed())
 		c.expectExitCode(ctx, 7)
 	}, SpecTimeout(behaviour.Timeout))
+
+	It("finishes its work beside a keeper that hangs, although it looks like a zombie", func(ctx SpecContext) {
+		const firstThreadExits = lockFiles + `exec python3 -uc '
+import ctypes, threading
+threading.Timer(9, print, ["finished"]).start()
+print("ready")
+ctypes.CDLL(None).pthread_exit(None)' >>"$LOG"`
+		// Outside a container, the keeper's bystander would count as a process that runs.
+		c := newLockDir().startIn(asFirstProcess(nil), "job", firstThreadExits, contend("me", nodes(1))...)
+		c.expectReady(ctx)
+		debug(exectest.KeeperOf(exectest.ChildrenOf(c.PID())[0]))
+		Eventually(c.readLog).WithContext(ctx).Should(HaveSuffix("finished\n"))
+	}, SpecTimeout(behaviour.Timeout))
 })
 
 var _ = Describe("A command ends before its successor starts", func() {
