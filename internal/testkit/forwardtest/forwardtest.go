@@ -34,6 +34,7 @@ type Workload struct {
 	Redis                      []string
 	Port                       spec.Port
 	SidecarArgs, ForwarderArgs []string
+	Env                        []string // of both programs
 }
 
 // NewPort returns a port with free numbers.
@@ -69,7 +70,7 @@ func (w *Workload) Start(ip, state string) *Pod {
 func (p *Pod) StartSidecar() {
 	w := p.workload
 	p.Sidecar = w.Sidecar.Start(w.TB, sidecartest.Options{
-		Name: p.IP, Lock: Lock, Redis: w.Redis, Control: p.Sidecar.Control,
+		Name: p.IP, Lock: Lock, Redis: w.Redis, Control: p.Sidecar.Control, Env: w.Env,
 		Args: slices.Concat([]string{"--forward", "--pod-ip=" + p.IP}, w.SidecarArgs),
 	})
 }
@@ -79,7 +80,7 @@ func (p *Pod) StartForwarder() {
 	w := p.workload
 	args := []string{"--port=" + w.Port.String(), "--pod-ip=" + p.IP, "--control-listen=" + p.Sidecar.Control}
 	cmd := exec.CommandContext(context.Background(), string(w.Forwarder), slices.Concat(args, w.ForwarderArgs)...)
-	cmd.Env = sidecartest.Environment()
+	cmd.Env = sidecartest.Environment(w.Env...)
 	process, err := child.Start(cmd)
 	if err != nil {
 		w.TB.Fatalf("forwardtest: start the forwarder of %s: %v", p.IP, err)

@@ -76,6 +76,7 @@ var _ = Describe("The address of the active Pod", func() {
 	It("reaches a former holder whose sidecar is frozen, even if waiting clients fill its limit", func() {
 		workload.SidecarArgs = []string{"--ttl=4s", "--node-timeout=400ms"}
 		workload.ForwarderArgs = []string{"--max-connections=1"}
+		workload.Env = []string{"GODEBUG=fips140=only"} // only this path computes both a greeting and a signature
 		old, next := pair()
 		next.Serve(echo)
 		conn := connect(old)
