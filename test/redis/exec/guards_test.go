@@ -36,7 +36,18 @@ func reasonOf(ctx context.Context, s *sidecartest.Sidecar) func() string {
 
 func (c *command) keeper() int {
 	GinkgoHelper()
-	pid := exectest.KeeperOf(c.PID())
+	return keeperOf(c.PID())
+}
+
+// keeperInContainer is for a guard that asFirstProcess starts, which is a child of the command.
+func (c *command) keeperInContainer() int {
+	GinkgoHelper()
+	return keeperOf(exectest.ChildrenOf(c.PID())[0])
+}
+
+func keeperOf(guard int) int {
+	GinkgoHelper()
+	pid := exectest.KeeperOf(guard)
 	Expect(pid).NotTo(BeZero(), "podlease exec has no keeper")
 	return pid
 }
@@ -98,7 +109,7 @@ ctypes.CDLL(None).pthread_exit(None)' >>"$LOG"`
 		// Outside a container, the keeper's bystander would count as a process that runs.
 		c := newLockDir().startIn(asFirstProcess(nil), "job", firstThreadExits, contend("me", nodes(1))...)
 		c.expectReady(ctx)
-		debug(exectest.KeeperOf(exectest.ChildrenOf(c.PID())[0]))
+		debug(c.keeperInContainer())
 		Eventually(c.readLog).WithContext(ctx).Should(HaveSuffix("finished\n"))
 	}, SpecTimeout(behaviour.Timeout))
 })

@@ -85,9 +85,7 @@ var _ = Describe("A container whose first process may not kill the command", fun
 		}
 		c := newLockDir().startIn(wrapper, "app", otherUserWorks+"wait", contend("me", nodes(1))...)
 		c.expectReady(ctx)
-		keeper := exectest.KeeperOf(exectest.ChildrenOf(c.PID())[0])
-		Expect(keeper).NotTo(BeZero())
-		Expect(syscall.Kill(keeper, syscall.SIGKILL)).To(Succeed())
+		Expect(syscall.Kill(c.keeperInContainer(), syscall.SIGKILL)).To(Succeed())
 		c.expectExitCode(ctx, 137)
 	},
 		Entry("with its own /proc", true, SpecTimeout(behaviour.Timeout)),
@@ -122,7 +120,7 @@ var _ = Describe("A container whose first process may not kill the command", fun
 		script := lockFiles + `trap "" TERM; "$SETPRIV" --reuid=65534 sh -c 'sleep 0.2; echo ready' >>"$LOG" & exec sleep 600`
 		c := newLockDir().startIn(asFirstProcess(belowSudo()), "app", script, follow(s)...)
 		c.expectReady(ctx)
-		debug(exectest.KeeperOf(exectest.ChildrenOf(c.PID())[0])) // otherwise it may reap the zombie first
+		debug(c.keeperInContainer()) // otherwise it may reap the zombie first
 		stepDown(ctx, s)
 		Eventually(c.Output).WithContext(ctx).Should(MatchRegexp("killing|may not kill"))
 		Expect(c.Output()).NotTo(ContainSubstring("may not kill"))
