@@ -73,16 +73,20 @@ var _ = Describe("The address of the active Pod", func() {
 		expectReset(writing)
 	})
 
-	It("reaches a former holder whose sidecar is frozen, even if waiting clients fill its limit", func() {
+	DescribeTable("reaches a former holder whose sidecar is frozen, even if clients fill its limit", func(env []string) {
 		workload.SidecarArgs = []string{"--ttl=4s", "--node-timeout=400ms"}
 		workload.ForwarderArgs = []string{"--max-connections=1"}
-		workload.Env = []string{"GODEBUG=fips140=only"} // only this path computes both a greeting and a signature
+		workload.Env = env
 		old, next := pair()
 		next.Serve(echo)
 		conn := connect(old)
 		Expect(old.Sidecar.Freeze()).To(Succeed())
 		expectRest(conn, secondIP)
-	})
+	},
+		Entry("by default", nil),
+		// Only this path computes both a greeting and a signature.
+		Entry("with only the algorithms of FIPS 140", []string{"GODEBUG=fips140=only"}),
+	)
 
 	It("leads to the app only in the active Pod, and only for its term and port", func(ctx SpecContext) {
 		active, standby := pair()
