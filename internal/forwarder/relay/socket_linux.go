@@ -117,6 +117,13 @@ func (s socket) finAcknowledged() bool {
 	return state == unix.BPF_TCP_FIN_WAIT2 || state == unix.BPF_TCP_TIME_WAIT || state == unix.BPF_TCP_CLOSE
 }
 
+// resetAfterFIN takes the socket's pending error, and reports whether the other side had ended its
+// stream before. The EPIPE of a write does not prove that, because it also follows any other error.
+func (s socket) resetAfterFIN() bool {
+	pending, err := unix.GetsockoptInt(int(s), unix.SOL_SOCKET, unix.SO_ERROR)
+	return err == nil && pending == int(unix.EPIPE)
+}
+
 func (s socket) receive(p []byte, flags uintptr) (int, unix.Errno) {
 	return s.transfer(unix.SYS_RECVFROM, p, flags)
 }

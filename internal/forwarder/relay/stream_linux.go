@@ -38,12 +38,21 @@ func (s *stream) note(events uint32) {
 	s.endOrUrgent = s.endOrUrgent || events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLPRI) != 0
 	s.readable = s.readable || s.endOrUrgent || events&unix.EPOLLIN != 0
 	s.writable = s.writable || events&unix.EPOLLOUT != 0
-	s.broken = s.broken || events&unix.EPOLLERR != 0
+	if events&unix.EPOLLERR != 0 && !s.broken {
+		s.noteError()
+	}
 	// A reset sets EPOLLRDHUP too, but together with EPOLLHUP.
 	gotFIN := events&(unix.EPOLLRDHUP|unix.EPOLLHUP) == unix.EPOLLRDHUP
 	if gotFIN && !s.broken {
 		s.complete = true
 	}
+}
+
+// noteError marks the stream as broken. The relay may not have run between a FIN and the reset, so
+// without the kernel's word it would take a complete stream for a cut one.
+func (s *stream) noteError() {
+	s.broken = true
+	s.complete = s.complete || s.resetAfterFIN()
 }
 
 // aborted reports whether the stream broke before its end. A sender's kernel forgets a closed socket
@@ -120,8 +129,9 @@ func (s *stream) copyTo(to *stream, b *buffers) (sent uint64) {
 	if s.ended && !s.aborted() && !to.shut {
 		to.shut = true
 		if !to.broken {
-			err := unix.Shutdown(int(to.socket), unix.SHUT_WR)
-			to.broken = err != nil
+			if err := unix.Shutdown(int(to.socket), unix.SHUT_WR); err != nil {
+				to.noteError()
+			}
 		}
 	}
 	return sent

@@ -203,3 +203,23 @@ var _ = It("A random conversation is the same through one and two forwarders as 
 	expectMetric(active, "connections", "", 0)
 	expectMetric(standby, "connections", "", 0)
 }, NodeTimeout(2*time.Minute))
+
+// Python's socketserver ends like this if it has not read the whole request. The forwarder often
+// learns of the FIN and of the reset at once.
+var _ = It("An answer ends cleanly if the app resets the connection right after its FIN", func() {
+	active, standby := pair()
+	active.Serve(func(conn *net.TCPConn) {
+		_, _ = conn.Read(make([]byte, 1))
+		_, _ = io.WriteString(conn, "answer")
+		_ = conn.CloseWrite()
+		_ = conn.Close() // the unread bytes cause the reset
+	})
+	ways := []string{active.Addr(workload.Port.App), active.Addr(workload.Port.Listen), standby.Addr(workload.Port.Listen)}
+	for way, address := range ways {
+		for range 100 {
+			conn := send(connectTo(address), "request")
+			Expect(io.ReadAll(conn)).To(BeEquivalentTo("answer"), "through %d forwarders", way)
+			Expect(conn.Close()).To(Succeed())
+		}
+	}
+})
