@@ -80,9 +80,11 @@ func wait(t *testing.T, r *recorder.Recorder, candidate string, token uint64, an
 
 func TestHandOverMakesTwoRunsThatDoNotOverlap(t *testing.T) {
 	a, b := &fake{}, &fake{}
-	r := watch(t, map[string]*fake{"a": a, "b": b})
+	r := watch(t, map[string]*fake{"a": a})
 	a.token.Store(1)
 	wait(t, r, "a", 1, 3)
+	// Runs are ordered by their first request, and an earlier request to b could outlast a's whole run.
+	r.WatchThrough("b", serve(t, b))
 	a.token.Store(0)
 	if err := r.WaitNone(t.Context()); err != nil {
 		t.Fatal(err)
