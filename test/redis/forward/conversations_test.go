@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/podlease/podlease/internal/testkit/forwardtest"
+
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
@@ -176,12 +178,18 @@ func smallBuffer(_, _ string, raw syscall.RawConn) error {
 	return raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, 16_000) })
 }
 
+// waysToApp returns the addresses that lead to the active Pod's app through no, one and two forwarders.
+func waysToApp(active, standby *forwardtest.Pod) [3]string {
+	port := workload.Port
+	return [...]string{active.Addr(port.App), active.Addr(port.Listen), standby.Addr(port.Listen)}
+}
+
 var _ = It("A random conversation is the same through one and two forwarders as without", func(ctx SpecContext) {
 	active, standby := pair()
 	ln, err := (&net.ListenConfig{Control: smallBuffer}).Listen(ctx, "tcp", active.Addr(workload.Port.App))
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(ln.Close)
-	ways := [...]string{ln.Addr().String(), active.Addr(workload.Port.Listen), standby.Addr(workload.Port.Listen)}
+	ways := waysToApp(active, standby)
 	var results [64][len(ways)][2]heard
 	var parties sync.WaitGroup
 	for seed := range uint64(len(results)) {
@@ -214,8 +222,7 @@ var _ = It("An answer ends cleanly if the app resets the connection right after 
 		_ = conn.CloseWrite()
 		_ = conn.Close() // the unread bytes cause the reset
 	})
-	ways := []string{active.Addr(workload.Port.App), active.Addr(workload.Port.Listen), standby.Addr(workload.Port.Listen)}
-	for way, address := range ways {
+	for way, address := range waysToApp(active, standby) {
 		for range 100 {
 			conn := send(connectTo(address), "request")
 			Expect(io.ReadAll(conn)).To(BeEquivalentTo("answer"), "through %d forwarders", way)
