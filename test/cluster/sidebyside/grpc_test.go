@@ -53,8 +53,9 @@ var _ = add(
 		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
 		client: quickCalls,
 		bound: bound{
-			requests: 6, idle: 8 * time.Second,
-			why: "a connection through an old Pod ends with that Pod's grace period",
+			// A cut costs up to six calls. The client's next connection can lead through the other old Pod.
+			requests: 2 * 6, idle: 8 * time.Second,
+			why: "each of the two old Pods can cut the connection once",
 		},
 	},
 )
