@@ -10,12 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestASparePortCanBeUsedAgainAtOnce(t *testing.T) {
+func listenOnLoopback(t *testing.T) *net.TCPListener {
+	t.Helper()
 	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
+	t.Cleanup(func() { _ = ln.Close() })
+	return ln
+}
+
+func TestASparePortCanBeUsedAgainAtOnce(t *testing.T) {
+	ln := listenOnLoopback(t)
 	uses := map[int]int{}
 	for range 20 {
 		d := dialer{spareUntil: time.Minute} // begins with the same port each time
@@ -40,11 +46,7 @@ func TestASparePortCanBeUsedAgainAtOnce(t *testing.T) {
 
 // The listener has no options to pass on, as under gVisor.
 func TestACutConnectionIsResetWithoutInheritedOptions(t *testing.T) {
-	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
+	ln := listenOnLoopback(t)
 	client, err := net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr))
 	if err != nil {
 		t.Fatal(err)

@@ -13,11 +13,7 @@ import (
 // tcpStream returns a stream of the relay, and the connection at its other end.
 func tcpStream(t *testing.T) (*stream, *net.TCPConn) {
 	t.Helper()
-	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
+	ln := listenOnLoopback(t)
 	s, err := new(dialer).dial(0, ln.Addr().(*net.TCPAddr).AddrPort())
 	if err != nil {
 		t.Fatal(err)
