@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
@@ -191,5 +192,35 @@ func TestMetricsBeforeWatch(t *testing.T) {
 	_, families := scrape(t, httpapi.NewMetrics(httpapi.Build{}))
 	if families["podlease_build_info"] == nil {
 		t.Error("no podlease_build_info")
+	}
+}
+
+func TestOnlyAPlannedStopWithinItsGracePeriodIsExcused(t *testing.T) {
+	for name, c := range map[string]struct {
+		why   cause.Cause
+		term  string
+		after time.Duration
+		want  float64
+	}{
+		"the app finishes in a rollout":  {cause.Rollout, "held", 4 * time.Minute, 1},
+		"the app finishes in a deletion": {cause.Deletion, "held", 4 * time.Minute, 1},
+		"the grace period is over":       {cause.Rollout, "held", 5 * time.Minute, 0},
+		"the lease is released":          {cause.Pause, "", time.Minute, 0},
+		"the app is unready":             {cause.AppUnready, "held", time.Minute, 0},
+	} {
+		l := standbyLeadership("stepped down")
+		l.Term = c.term
+		l.AsOf = l.Since.Add(c.after)
+		l.Ending = election.Ending{Cause: c.why, Grace: 5 * time.Minute}
+		m := httpapi.NewMetrics(httpapi.Build{})
+		m.Watch(&measured{fakeCandidate: newFakeCandidate(l)}, nil)
+
+		for excuse, want := range map[bool]float64{true: c.want, false: 0} {
+			m.ExcusePlannedStops(excuse)
+			_, families := scrape(t, m)
+			if got, there := values(families)[`podlease_planned_stop{lock="orders"}`]; !there || got != want {
+				t.Errorf("%s, ExcusePlannedStops(%v): got %v (there: %v), want %v", name, excuse, got, there, want)
+			}
+		}
 	}
 }
