@@ -24,7 +24,7 @@ tests:
   - contains:
       path: "spec.groups[0].rules"
       any: true
-      content: {alert: PodleaseCertificateExpires, expr: min(podlease_certificate_expiry_timestamp_seconds) - time() < 7 * 86400}
+      content: {alert: PodleaseCertificateExpires, expr: min by (cluster) (podlease_certificate_expiry_timestamp_seconds) - time() < 7 * 86400}
   - equal: {path: "spec.groups[0].rules[0].annotations.summary", value: "No Pod is active for lock {{ $labels.lock }}."}
 - it: adds your relabelings of the sidecars after its own
   set: {metrics.podMonitor: {enabled: true, relabelings: [{targetLabel: a}], metricRelabelings: [{targetLabel: b}]}}

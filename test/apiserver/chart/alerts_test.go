@@ -4,10 +4,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
+
+	"github.com/podlease/podlease/internal/testkit/markdown"
 )
 
 // alerts returns the alerts of the chart.
@@ -37,26 +41,75 @@ func putRules(t *testing.T, path, interval string, rules []map[string]any) {
 	put(t, path, string(text))
 }
 
-// The cases in testdata run in virtual time.
+func readCases(t *testing.T, file string) string {
+	t.Helper()
+	cases, err := os.ReadFile(filepath.Join("testdata", file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(cases)
+}
+
+// runCases runs tests of promtool, in virtual time. They find the rules in rules.yaml.
+func runCases(t *testing.T, cases string, rules []map[string]any) {
+	t.Helper()
+	dir := t.TempDir()
+	putRules(t, filepath.Join(dir, "rules.yaml"), "30s", rules)
+	put(t, filepath.Join(dir, "cases.yaml"), cases)
+	if out, err := run(t, "promtool", "test", "rules", filepath.Join(dir, "cases.yaml")); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestAlertsFireAtFaultsOnly(t *testing.T) {
 	t.Parallel()
 	for file, values := range map[string][]string{
-		"alerts.yaml":              nil,
-		"alerts-of-readiness.yaml": nil,
-		"alerts-of-clusters.yaml":  {"clusterName=east"},
+		"alerts.yaml":                  nil,
+		"alerts-of-one-evaluator.yaml": nil,
+		"alerts-of-clusters.yaml":      {"clusterName=east"},
 	} {
-		t.Run(file, func(t *testing.T) {
-			cases, err := os.ReadFile(filepath.Join("testdata", file))
-			if err != nil {
-				t.Fatal(err)
+		t.Run(file, func(t *testing.T) { runCases(t, readCases(t, file), alerts(t, values...)) })
+	}
+}
+
+// readinessCheck returns the manual's query for the Pods that PodleaseActiveUnready can judge.
+func readinessCheck(t *testing.T) string {
+	t.Helper()
+	queries, err := markdown.ReadCode("../../../docs/monitoring.md", "Check kube-state-metrics", "promql")
+	if err != nil || len(queries) != 1 {
+		t.Fatalf("found %d queries in the manual, want 1; error: %v", len(queries), err)
+	}
+	return strings.Join(strings.Fields(queries[0]), " ")
+}
+
+func TestAnUnreadyHolderFiresWhicheverSideHasACluster(t *testing.T) {
+	t.Parallel()
+	rules := alerts(t)
+	for name, cluster := range map[string]struct{ ofSidecars, ofPods string }{
+		"neither side":               {"", ""},
+		"only the sidecars":          {"east", ""},
+		"only kube-state-metrics":    {"", "east"},
+		"both sides":                 {"east", "east"},
+		"both sides, with two names": {"east", "eu-east"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			edits := []string{"the manual's query", strconv.Quote("count(" + readinessCheck(t) + ")")}
+			if c := cluster.ofSidecars; c != "" {
+				edits = append(edits, `{lock=`, `{cluster="`+c+`",lock=`, `{lock:`, `{cluster: `+c+`, lock:`)
 			}
-			dir := t.TempDir()
-			putRules(t, filepath.Join(dir, "rules.yaml"), "30s", alerts(t, values...))
-			put(t, filepath.Join(dir, file), string(cases))
-			if out, err := run(t, "promtool", "test", "rules", filepath.Join(dir, file)); err != nil {
-				t.Errorf("%v\n%s", err, out)
+			if c := cluster.ofPods; c != "" {
+				edits = append(edits, `{namespace=`, `{cluster="`+c+`",namespace=`)
 			}
+			runCases(t, strings.NewReplacer(edits...).Replace(readCases(t, "alerts-of-readiness.yaml")), rules)
 		})
+	}
+}
+
+func TestTheManualsQueryHasTheJoinOfTheRule(t *testing.T) {
+	rules := string(template(t, "metrics.prometheusRule.enabled=true"))
+	readyOrNot := strings.ReplaceAll(rules, `{condition="true"} == 1`, `{condition="true"}`)
+	if query := readinessCheck(t); !strings.Contains(readyOrNot, query) {
+		t.Errorf("no rule has the query of docs/monitoring.md: %s", query)
 	}
 }
 

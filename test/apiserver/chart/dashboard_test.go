@@ -4,14 +4,15 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 )
 
 // dashboardQueries returns the queries of the dashboard by panel and letter, such as "Renewals A".
-// They cover the last 6 hours of the locks that match a regular expression.
-func dashboardQueries(t *testing.T, locks string) map[string]string {
+// They cover the last 6 hours of the clusters and locks that match the regular expressions.
+func dashboardQueries(t *testing.T, clusters, locks string) map[string]string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(chart, "dashboard.json"))
 	if err != nil {
@@ -26,7 +27,8 @@ func dashboardQueries(t *testing.T, locks string) map[string]string {
 	if err := json.Unmarshal(text, &dashboard); err != nil {
 		t.Fatal(err)
 	}
-	variables := strings.NewReplacer("$lock", locks, "$__rate_interval", "2m", "$__range_s", "21600", "$__range", "6h")
+	variables := strings.NewReplacer("$cluster", clusters, "$lock", locks,
+		"$__rate_interval", "2m", "$__range_s", "21600", "$__range", "6h")
 	queries := map[string]string{}
 	for _, p := range dashboard.Panels {
 		for _, q := range p.Targets {
@@ -38,20 +40,24 @@ func dashboardQueries(t *testing.T, locks string) map[string]string {
 
 func TestEachPanelShowsTheRightNumber(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("testdata/dashboard.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cases := string(text)
-	for name, query := range dashboardQueries(t, ".*") {
-		if !strings.Contains(cases, "expr: "+name) {
-			t.Errorf("testdata/dashboard.yaml has no case for %s", name)
-		}
-		cases = strings.ReplaceAll(cases, "expr: "+name, "expr: "+strconv.Quote(query))
-	}
-	file := filepath.Join(t.TempDir(), "dashboard.yaml")
-	put(t, file, cases)
-	if out, err := run(t, "promtool", "test", "rules", file); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	series := regexp.MustCompile(`(?m)^(  - \{series: '\w+\{)(.*values: )(.*)\}$`)
+	const (
+		production = `${1}cluster="production",${2}${3}}`
+		staging    = `${1}cluster="staging",${2}1+1x200}`
+	)
+	for name, c := range map[string]struct{ chosen, eachSeries string }{
+		"no series has a cluster":            {".*", "$0"},
+		"another cluster has the same names": {"production", production + "\n" + staging},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cases := series.ReplaceAllString(readCases(t, "dashboard.yaml"), c.eachSeries)
+			for panel, query := range dashboardQueries(t, c.chosen, ".*") {
+				if !strings.Contains(cases, "expr: "+panel) {
+					t.Errorf("testdata/dashboard.yaml has no case for %s", panel)
+				}
+				cases = strings.ReplaceAll(cases, "expr: "+panel, "expr: "+strconv.Quote(query))
+			}
+			runCases(t, cases, nil)
+		})
 	}
 }

@@ -50,7 +50,7 @@ func TestDashboardAndAlertsOnRealMetrics(t *testing.T) {
 	awaitLeader(t, a, true)
 	b := start("b", lock)
 	server := startPrometheus(t, targets)
-	board := dashboard{t, server, dashboardQueries(t, lock)}
+	board := dashboard{t, server, dashboardQueries(t, ".*", lock)}
 	const twoActive = "PodleaseTwoActive shop/twice"
 	server.eventuallyFires(t, twoActive)
 	board.shows("Which Pod was active A", numbers{lock + " a": 1}, 0)

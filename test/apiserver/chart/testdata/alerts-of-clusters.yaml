@@ -19,3 +19,39 @@ tests:
   - expr: count by (alertname, lock, namespace) (ALERTS{alertstate="firing"})
     eval_time: 3m
     exp_samples: [{labels: '{alertname="PodleaseNobodyActive",lock="shop/orders",namespace="shop"}', value: 1}]
+
+- name: two clusters have a holder, even with the same name and address
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{cluster="east",lock="shop/db",namespace="shop",pod="db-0"}', values: 1x20}
+  - {series: 'podlease_active_since_timestamp_seconds{cluster="east",lock="shop/db",namespace="shop",pod="db-0"}', values: 1x20}
+  - {series: 'podlease_is_active{cluster="west",lock="shop/db",namespace="shop",pod="db-0"}', values: 1x20}
+  - {series: 'podlease_active_since_timestamp_seconds{cluster="west",lock="shop/db",namespace="shop",pod="db-0"}', values: 1x20}
+  promql_expr_test:
+  - expr: group by (alertname, cluster) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+    eval_time: 5m
+    exp_samples:
+    - {labels: '{alertname="PodleaseTwoActive"}', value: 1}
+
+- name: one cluster is paused, and the holder in the other one stops as planned
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{cluster="east",lock="shop/db",namespace="shop",pod="db-0"}', values: 0x20}
+  - {series: 'podlease_state{cluster="east",lock="shop/db",namespace="shop",pod="db-0",state="paused"}', values: 1x20}
+  - {series: 'podlease_is_active{cluster="west",lock="shop/db",namespace="shop",pod="db-0"}', values: 1x8 0x12}
+  - {series: 'podlease_planned_stop{cluster="west",lock="shop/db",namespace="shop",pod="db-0"}', values: 0x8 1x12}
+  promql_expr_test:
+  - expr: group by (alertname, cluster) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+    eval_time: 9m
+    exp_samples: []
+
+- name: a new relabeling gives the holder a second series, with a cluster
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{lock="shop/db",namespace="shop",pod="db-0"}', values: 1x4}
+  - {series: 'podlease_is_active{cluster="east",lock="shop/db",namespace="shop",pod="db-0"}', values: _x5 1x20}
+  - {series: 'podlease_active_since_timestamp_seconds{cluster="east",lock="shop/db",namespace="shop",pod="db-0"}', values: _x5 1x20}
+  promql_expr_test:
+  - expr: group by (alertname, cluster) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+    eval_time: 9m
+    exp_samples: []

@@ -173,3 +173,14 @@ tests:
   - {series: 'podlease_is_active{lock="shop/orders",namespace="shop",pod="b"}', values: 1x40}
   - {series: 'kube_pod_status_ready{namespace="shop",pod="b",condition="true"}', values: 1x40}
   promql_expr_test: *silent
+
+- name: the check in the manual finds Ready and unready holders, but none without honorLabels
+  interval: 1m
+  input_series:
+  - {series: 'podlease_is_active{lock="shop/orders",namespace="shop",pod="a"}', values: 1x2}
+  - {series: 'kube_pod_status_ready{namespace="shop",pod="a",condition="true"}', values: 1 0 stale}
+  - {series: 'kube_pod_status_ready{namespace="ops",pod="exporter",exported_pod="a",condition="true"}', values: 0x2}
+  promql_expr_test:
+  - {expr: the manual's query, eval_time: 0m, exp_samples: [{value: 1}]}
+  - {expr: the manual's query, eval_time: 1m, exp_samples: [{value: 1}]}
+  - {expr: the manual's query, eval_time: 2m}

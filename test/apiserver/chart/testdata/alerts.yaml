@@ -255,3 +255,27 @@ tests:
     - {labels: '{alertname="PodleaseTwoActive",lock="_shared/two"}', value: 1}
     - {labels: '{alertname="PodleaseSecondHolder",lock="_shared/two"}', value: 1}
     - {labels: '{alertname="PodleaseRoleKeepsMoving",lock="_shared/two"}', value: 1}
+
+- name: a planned stop of 4 minutes is quiet, but hides no outage
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{lock="a/rollout",pod="a"}', values: 1 0x20}
+  - {series: 'podlease_planned_stop{lock="a/rollout",pod="a"}', values: 0 1x7 0x12}
+  - {series: 'podlease_is_active{lock="a/rollout",pod="b"}', values: 0x8 1x12}
+  - {series: 'podlease_planned_stop{lock="a/rollout",pod="b"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="a/no-successor",pod="a"}', values: 1 0x20}
+  - {series: 'podlease_planned_stop{lock="a/no-successor",pod="a"}', values: 0 1x7 0x12}
+  - {series: 'podlease_is_active{lock="a/dies-in-its-stop",pod="a"}', values: 1 0 stale}
+  - {series: 'podlease_planned_stop{lock="a/dies-in-its-stop",pod="a"}', values: 0 1 stale}
+  - {series: 'podlease_is_active{lock="a/dies-in-its-stop",pod="b"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="a/has-clients",pod="a"}', values: 1 0x7 1x12}
+  - {series: 'podlease_planned_stop{lock="a/has-clients",pod="a"}', values: 0x20}
+  - {series: 'podlease_is_active{lock="a/no-gauge",pod="a"}', values: 1 0x7 1x12}
+  promql_expr_test:
+  - expr: group by (lock) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+    eval_time: 7m
+    exp_samples:
+    - {labels: '{lock="a/no-successor"}', value: 1}
+    - {labels: '{lock="a/dies-in-its-stop"}', value: 1}
+    - {labels: '{lock="a/has-clients"}', value: 1}
+    - {labels: '{lock="a/no-gauge"}', value: 1}
