@@ -2,10 +2,12 @@ package advice
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -16,11 +18,13 @@ import (
 // MonitorGroup is the API group of the Prometheus Operator.
 const MonitorGroup = "monitoring.coreos.com"
 
-// Monitor has the fields of a ServiceMonitor or PodMonitor that say which ports it scrapes.
+// Monitor has the fields of a ServiceMonitor or PodMonitor that say which ports it scrapes, and
+// under which job.
 type Monitor struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              struct {
+		JobLabel          string               `json:"jobLabel"`
 		Selector          metav1.LabelSelector `json:"selector"`
 		NamespaceSelector struct {
 			Any        bool     `json:"any"`
@@ -83,12 +87,11 @@ func (w Workload) podScrapes(m *Monitor, c Cluster) (out []podplan.Finding) {
 // serviceScrapes checks the endpoints of a ServiceMonitor.
 func (w Workload) serviceScrapes(m *Monitor, c Cluster) (out []podplan.Finding) {
 	scraper := m.Kind + " " + nameFrom(w.Namespace, m)
-	cure := "let the monitor select only " + c.metricsService()
-
 	for _, service := range w.servicesWithStandbys(c) {
 		if !matches(&m.Spec.Selector, service.Labels) {
 			continue
 		}
+		cure := "let the monitor select only " + c.metricsService() + "; " + m.keepJob(service)
 		names := w.targetPorts(service)
 		for _, s := range m.Spec.Endpoints {
 			ports := w.scrapedPorts(s, names, slices.Sorted(maps.Values(names)))
@@ -103,6 +106,16 @@ func (w Workload) serviceScrapes(m *Monitor, c Cluster) (out []podplan.Finding) 
 		}
 	}
 	return out
+}
+
+// keepJob says how the series keep their job when another Service replaces this one. The operator
+// names the job after the Service, unless that has the monitor's jobLabel. With a new job, the app's
+// own alerts would find no series, and stay silent.
+func (m *Monitor) keepJob(old *corev1.Service) string {
+	job := cmp.Or(old.Labels[m.Spec.JobLabel], old.Name)
+	key := cmp.Or(m.Spec.JobLabel, "metrics")
+	return fmt.Sprintf("to keep job=%q for the app's alerts, label that Service %s: %s, and give the monitor jobLabel: %s",
+		job, key, job, key)
 }
 
 // scrapedPorts returns the Pod's ports that an endpoint scrapes. names resolves its field "port".

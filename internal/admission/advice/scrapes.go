@@ -77,7 +77,8 @@ func (w Workload) targetPorts(service *corev1.Service) portNames {
 }
 
 func (c Cluster) metricsService() string {
-	return fmt.Sprintf("a headless Service for metrics, whose selector has %s: %s", c.roleLabel(), annotations.RoleActive)
+	return fmt.Sprintf("a headless Service for metrics, whose selector has %s: %s (the series' label service changes)",
+		c.roleLabel(), annotations.RoleActive)
 }
 
 // discoveredPorts returns the ports that Prometheus scrapes in a Pod if the user names none.

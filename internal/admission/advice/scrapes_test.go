@@ -108,6 +108,21 @@ func TestAMonitorMustReachOnlyTheActiveApp(t *testing.T) {
 	}
 }
 
+func TestTheCureForAServiceMonitorKeepsItsJob(t *testing.T) {
+	for jobLabel, want := range map[string]string{
+		"":       "metrics: orders, and give the monitor jobLabel: metrics",
+		"team":   "team: shop, and give the monitor jobLabel: team",
+		"absent": "absent: orders, and give the monitor jobLabel: absent",
+	} {
+		c := serviceTo("http")
+		c.Services[0].Name = "orders"
+		c.Services[0].Labels = map[string]string{"team": "shop"}
+		c.Monitors = fromYAML[[]*advice.Monitor](t, "- spec: {jobLabel: '"+jobLabel+"', endpoints: [{}]}")
+		NewWithT(t).Expect(findingsOfKind("monitor-counts-twice", scraped(t, "mode", "server"), c, advice.Doctor)).
+			To(And(adviseCure(want), adviseCure("label service changes")))
+	}
+}
+
 func TestAnAnnotatedScrapeOfAStoppedAppIsAHint(t *testing.T) {
 	cure := strings.Replace(dropStandbys, "sourceLabels", "source_labels", 1)
 	for _, c := range []struct{ mode, scrape, port, want string }{
