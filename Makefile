@@ -396,7 +396,7 @@ verify: verify-modules ## Check the modules, and that podlease builds on macOS a
 .PHONY: verify-modules
 verify-modules: ## Check that go.mod files are tidy, and that the sidecar stays small
 	@for m in $(MODULES) $(TOOL_MODULES); do (cd $$m && echo "tidy? $$m" && go mod tidy -diff) || exit 1; done
-	@hack/sidecar-imports
+	go test -count 1 -vet=off ./internal -run TestNoProgramLinksWhatItMustNot
 
 .PHONY: clean
 clean: ## Remove everything that was built

@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -50,24 +51,20 @@ func TestEachPackageImportsOnlyWhatItsRowAllows(t *testing.T) {
 }
 
 func TestNoProgramLinksWhatItMustNot(t *testing.T) {
-	imports := map[string][]string{}
-	for file, ofFile := range importsOfFiles(t) {
-		imports[module+path.Dir(file)] = append(imports[module+path.Dir(file)], ofFile...)
-	}
+	importsOfFiles(t) // Go's test cache does not see the files that go list reads
 	_, never := readLayers(t)
 	for program, forbidden := range never {
-		linked := []string{module + program}
-		for n := 0; n < len(linked); n++ {
-			for _, imported := range imports[linked[n]] {
-				if matches(forbidden, imported) {
-					t.Errorf("%s links %s through %s, which internal/layers.txt forbids", program, imported, linked[n])
-				} else if !slices.Contains(linked, imported) {
-					linked = append(linked, imported)
-				}
-			}
+		list := exec.CommandContext(t.Context(), "go", "list", "-deps", module+program)
+		list.Env = append(os.Environ(), "GOOS=linux")
+		list.Stderr = t.Output()
+		linked, err := list.Output()
+		if err != nil {
+			t.Fatalf("list the packages of %s: %v", program, err)
 		}
-		if len(linked) == 1 {
-			t.Errorf("internal/layers.txt has a row for %s, which is no program: correct or remove it", program)
+		for name := range strings.FieldsSeq(string(linked)) {
+			if matches(forbidden, name) {
+				t.Errorf("%s links %s, which internal/layers.txt forbids", program, name)
+			}
 		}
 	}
 }

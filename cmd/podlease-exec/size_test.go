@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"testing"
 )
 
@@ -33,10 +32,5 @@ func TestTheProgramIsSmall(t *testing.T) {
 	t.Logf("%d bytes", info.Size())
 	if info.Size() > maxSize {
 		t.Errorf("the program has %d bytes, want at most %d", info.Size(), maxSize)
-	}
-	large := regexp.MustCompile(
-		`(?m)^(github\.com/(spf13/cobra|redis|docker|google/go-containerregistry)|k8s\.io|sigs\.k8s\.io)(/.*)?$`)
-	if found := large.FindAllString(goCommand(t, "list", "-deps", "."), -1); found != nil {
-		t.Errorf("the program links %q", found)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -346,21 +345,6 @@ func TestVersion(t *testing.T) {
 	code, stdout, _ := runWith(t, nil, "--version")
 	if code != 0 || !strings.HasPrefix(stdout, "podlease-sidecar ") {
 		t.Errorf("exit code %d, output %q, want 0 and the version", code, stdout)
-	}
-}
-
-// Large libraries increase the memory of every Pod.
-func TestSidecarLinksNoLargeLibraries(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
-	for dep := range strings.FieldsSeq(string(out)) {
-		for _, large := range []string{"k8s.io/client-go/kubernetes/", "k8s.io/api/", "sigs.k8s.io/controller-runtime/"} {
-			if strings.HasPrefix(dep+"/", large) {
-				t.Errorf("the sidecar links %s", dep)
-			}
-		}
 	}
 }
 
