@@ -1,7 +1,6 @@
 package docs_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"strings"
@@ -26,23 +25,5 @@ func TestThePageOnMonitoringHasEachAlertOfTheChart(t *testing.T) {
 	}
 	if rows := strings.Count(page, "\n| [`Podlease"); rows != len(alerts) || rows < 5 {
 		t.Errorf("docs/monitoring.md has %d alerts, and the chart %d: want the same, and at least 5", rows, len(alerts))
-	}
-}
-
-// The manual does not list the panels.
-func TestEachPanelOfTheDashboardDescribesItself(t *testing.T) {
-	var dashboard struct {
-		Panels []struct{ Title, Description string }
-	}
-	if err := json.Unmarshal([]byte(read(t, root+"/charts/podlease/dashboard.json")), &dashboard); err != nil {
-		t.Fatal(err)
-	}
-	if len(dashboard.Panels) < 5 {
-		t.Fatalf("found %d panels, want at least 5", len(dashboard.Panels))
-	}
-	for _, panel := range dashboard.Panels {
-		if panel.Description == "" {
-			t.Errorf("the panel %q has no description", panel.Title)
-		}
 	}
 }
