@@ -15,7 +15,7 @@ func TestChecksThatNeedAClusterRefuseALeftoverOneAtTheirStart(t *testing.T) {
 	// Each step runs under timeout. This one runs nothing.
 	NewWithT(t).Expect(os.WriteFile(state+"/timeout", []byte("#!/bin/sh\n"), 0o700)).To(Succeed())
 	for command, refuses := range map[string]bool{
-		"run": true, "run lint e2e": true, "slow": true, "slow e2e:apps": true,
+		"run": true, "run lint e2e": true, "slow": true, "slow e2e:apps": true, "slow demo": true,
 		"run lint": false, "run --list": false, "slow faults": false,
 	} {
 		t.Run(command, func(t *testing.T) {
