@@ -2,7 +2,9 @@ package sidebyside_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -24,6 +26,24 @@ type caller struct {
 var quickCalls = &client{200 * time.Millisecond, 15 * time.Second, func(ctx context.Context, s *side) error {
 	return s.callGRPC(ctx, s.callers[0].Transport, "/Clock/Sleep", []byte{1})
 }}
+
+// repeatedCalls is quickCalls with the retries that docs/recipes.md advises. Like gRPC's retry policy
+// for UNAVAILABLE, it repeats a call whose connection has failed, but none that the app has refused.
+var repeatedCalls = &client{quickCalls.interval, quickCalls.timeout, func(ctx context.Context, s *side) error {
+	const attempts = 5
+	for attempt := 1; ; attempt++ {
+		err := quickCalls.request(ctx, s)
+		unavailable := err != nil && !errors.Is(err, errCallFailed) && ctx.Err() == nil
+		if !unavailable || attempt == attempts {
+			return err
+		}
+		s.pair.t.Logf("%s repeats a call: %v", s.name, err)
+		time.Sleep(50 * time.Millisecond << attempt)
+	}
+}}
+
+// errCallFailed means that the app has answered with another status than OK.
+var errCallFailed = errors.New("the call has failed")
 
 // slowCalls are clients that take turns. Each makes one call of 6 s at a time, and then pauses for 0.8 s.
 var slowCalls = &client{6800 * time.Millisecond / callers, 20 * time.Second, func(ctx context.Context, s *side) error {
@@ -58,6 +78,12 @@ var _ = add(
 			why: "each of the two old Pods can cut the connection once",
 		},
 	},
+	row{
+		name: "forward-grpc-without-pause-retries", event: "the same with a keepalive and retries",
+		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
+		client: repeatedCalls, bound: oneAfterAnother,
+		keepalive: &http.HTTP2Config{SendPingTimeout: 5 * time.Minute, PingTimeout: 15 * time.Second},
+	},
 )
 
 // newChannel returns a transport that keeps one HTTP/2 connection, as a gRPC client does.
@@ -65,7 +91,8 @@ func (s *side) newChannel() *http.Transport {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
 	channel := &http.Transport{
-		Protocols: &protocols, HTTP2: &http.HTTP2Config{SendPingTimeout: 10 * time.Second, PingTimeout: 5 * time.Second},
+		Protocols: &protocols,
+		HTTP2:     cmp.Or(s.row.keepalive, &http.HTTP2Config{SendPingTimeout: 10 * time.Second, PingTimeout: 5 * time.Second}),
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 			defer cancel()
@@ -93,7 +120,7 @@ func (s *side) callGRPC(ctx context.Context, channel *http.Transport, method str
 		return err
 	}
 	if answer.Trailer.Get("Grpc-Status") != "0" {
-		return fmt.Errorf("the call has failed: %v %v", answer.Header, answer.Trailer)
+		return fmt.Errorf("%w: %v %v", errCallFailed, answer.Header, answer.Trailer)
 	}
 	return nil
 }

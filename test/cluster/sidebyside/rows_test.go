@@ -9,6 +9,7 @@ import (
 	"context"
 	"flag"
 	"maps"
+	"net/http"
 	"os"
 	"slices"
 	"sync"
@@ -39,6 +40,8 @@ type row struct {
 	// client sends requests to the first port of the workload's Service, which has the workload's
 	// name. It is nil if the app only writes to the journal.
 	client *client
+	// keepalive replaces the frequent pings of a gRPC client.
+	keepalive *http.HTTP2Config
 	// start replaces the wait for the first rollout, for an app that needs help to get ready.
 	start func(*side)
 	// do causes the event on one side, and waits for its end.
