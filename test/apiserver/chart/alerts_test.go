@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -84,7 +85,7 @@ func readinessCheck(t *testing.T) string {
 
 func TestAnUnreadyHolderFiresWhicheverSideHasACluster(t *testing.T) {
 	t.Parallel()
-	rules := alerts(t)
+	rules := slices.DeleteFunc(alerts(t), func(r map[string]any) bool { return r["alert"] != "PodleaseActiveUnready" })
 	for name, cluster := range map[string]struct{ ofSidecars, ofPods string }{
 		"neither side":               {"", ""},
 		"only the sidecars":          {"east", ""},
