@@ -1,7 +1,6 @@
 package roles
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ func (p *planner) onCordonedNode(c candidate) bool { return !p.cordoned[c.Spec.N
 func (p *planner) planCordons() {
 	elsewhere := filter(p.candidates, func(c candidate) bool {
 		ableStandby := !c.active && c.canTakeOver()
-		return ableStandby && !p.onCordonedNode(c) && p.lower[c.UID] == ""
+		return ableStandby && !p.onCordonedNode(c) && p.ranks[c.UID] == ""
 	})
 	for _, c := range p.candidates {
 		if p.hasObsoleteRequest(c) {
@@ -31,7 +30,7 @@ func (p *planner) planCordons() {
 		}
 		mayLeave := c.alive && len(elsewhere) > 0 && podview.OwningJob(c.Pod) == ""
 		if p.onCordonedNode(c) && mayLeave {
-			p.lower[c.UID] = cmp.Or(p.lower[c.UID], nodeCordoned)
+			p.ranks.lower(nodeCordoned, c)
 			if c.active && p.lastedElseRequeue(p.cordoned[c.Spec.NodeName], cordonedTooLong) {
 				p.propose(move{cause: cordon, from: c, to: elsewhere, why: fmt.Sprintf(
 					"machine %s is cordoned, and Pod %s on another machine can take over", c.Spec.NodeName, elsewhere[0].Name)})

@@ -92,7 +92,7 @@ type deliveries map[election]time.Time
 // one could win, and the role would move twice.
 func (d deliveries) holdBack(e election, pods []*corev1.Pod, p *plan, now time.Time) {
 	getsNewPriority := func(pod *corev1.Pod) bool {
-		return !p.asksToHandOver(pod) && loweringOf(pod) != p.lower[pod.UID]
+		return !p.asksToHandOver(pod) && loweringOf(pod) != p.ranks[pod.UID]
 	}
 	if slices.ContainsFunc(pods, getsNewPriority) {
 		d[e] = now.Add(podview.DeliveryTime)

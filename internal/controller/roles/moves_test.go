@@ -5,7 +5,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -53,7 +52,7 @@ func TestAPlannedStepDownWaitsUntilTheStandbysKnowTheirPriority(t *testing.T) {
 		standby.Annotations[annotations.Lowered] = string(c.had)
 		for _, after := range []time.Duration{0, time.Second, 2 * time.Second} {
 			p := plan{
-				lower: map[types.UID]lowering{holder.UID: ofOldRevision, standby.UID: c.gets},
+				ranks: ranks{holder.UID: ofOldRevision, standby.UID: c.gets},
 				move:  &move{cause: c.cause, from: candidate{Pod: holder}},
 			}
 			d.holdBack(election{}, []*corev1.Pod{holder, standby}, &p, start.Add(after))

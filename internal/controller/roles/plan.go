@@ -31,7 +31,7 @@ type facts struct {
 
 // plan has the changes that the Pods of one lock need.
 type plan struct {
-	lower       map[types.UID]lowering // the reason for each Pod; other Pods get their own priority back
+	ranks       ranks
 	conditions  map[types.UID]corev1.PodCondition
 	failures    map[types.UID]string      // how the Pod itself has failed its trial, and what follows
 	trials      map[types.UID]trialRecord // the records that change
@@ -61,21 +61,31 @@ type planner struct {
 // down.
 func makePlan(f facts) plan {
 	p := planner{facts: f, candidates: newCandidates(f)}
-	p.lower = map[types.UID]lowering{}
+	p.ranks = ranks{}
 	p.conditions = map[types.UID]corev1.PodCondition{}
 	p.failures = map[types.UID]string{}
 	p.interrupted = map[types.UID]string{}
 	p.trials = map[types.UID]trialRecord{}
 	p.relieve = map[types.UID]string{}
 	p.sightings = sightings{}
+
+	// No rule raises a rank. But a rule chooses its successors by the ranks so far, so the order of the
+	// three steps matters. The order within a step does not.
+	//
+	// 1. These rules read no rank.
 	for workload, newest := range f.newest {
 		p.planUpdate(p.updateOf(workload, newest))
 	}
 	p.rankStrays()
+	p.planReliefs()
+
+	// 2. Before step 1, this rule would send the role to a stray Pod or to a failed revision.
 	p.planStoppedApps()
+
+	// 3. Before step 2, these rules would stop a working app for a standby whose app has just crashed.
 	p.planCordons()
 	p.planStrayHolder()
-	p.planReliefs()
+
 	p.requeue(f.recheckOwners)
 	p.move = choose(p.proposed)
 	return p.plan

@@ -133,10 +133,10 @@ func expectPlanOf(t *testing.T, f facts, want planned) {
 	for uid, c := range got.conditions {
 		works[uid] = gateReason(string(c.Status) + " " + c.Reason)
 	}
-	if !maps.Equal(byName(got.lower), want.lower) || stepDown != want.stepDown ||
+	if !maps.Equal(byName(got.ranks), want.lower) || stepDown != want.stepDown ||
 		!maps.Equal(byName(works), want.works) || got.requeueAfter != want.requeueAfter {
 		t.Errorf("lower %v, step down %q, works %v, requeue after %v\nwant %+v",
-			got.lower, stepDown, works, got.requeueAfter, want)
+			got.ranks, stepDown, works, got.requeueAfter, want)
 	}
 }
 

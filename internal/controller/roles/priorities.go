@@ -33,15 +33,28 @@ const lowestLimit = 2 * timing.LowestPriority
 // election. If the command of a new revision fails, an old Pod takes over before the other new Pods.
 var lowered = map[lowering]int{
 	nodeCordoned: -25, ofOldRevision: -50, appNotRunning: -100, awaitsTrial: -100, ofFailedRevision: -100,
-	// A stray Pod waits for half a TTL, and so outwaits the rest of an old Pod that has just handed over.
-	// Otherwise it would win whenever a new revision fails at its start.
+	// A stray Pod waits for half a TTL. From a TTL of 10 s, that outlasts the rest of an old Pod that has
+	// just handed over. With a shorter wait, it can win when a new revision fails at its start.
 	stray: lowestLimit,
+}
+
+// ranks has the reason of each lowered Pod. Other Pods get their own priority back. Only lower writes it.
+type ranks map[types.UID]lowering
+
+// lower gives each Pod this reason, unless it already ranks lower. Between equal ranks, the later
+// reason counts, because planStoppedApps must find its own reason in the next plan.
+func (r ranks) lower(reason lowering, candidates ...candidate) {
+	for _, c := range candidates {
+		if lowered[reason] <= lowered[r[c.UID]] {
+			r[c.UID] = reason
+		}
+	}
 }
 
 // priorityChanges returns the annotations that must change on each Pod. A Pod with a reason gets a
 // limit, and the user's priority stays as it is. Each limit counts from the lowest priority of these Pods, or from
 // plan.floor if that is lower.
-func priorityChanges(pods []*corev1.Pod, reasons map[types.UID]lowering, floor int) map[types.UID]map[string]any {
+func priorityChanges(pods []*corev1.Pod, reasons ranks, floor int) map[types.UID]map[string]any {
 	for _, pod := range pods {
 		if !podview.Finished(pod) {
 			floor = min(floor, ownPriority(pod))

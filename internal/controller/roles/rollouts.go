@@ -93,15 +93,15 @@ func (p *planner) planUpdate(u update) {
 	switch target := p.target(u, state); {
 	case len(u.predecessors()) == 0:
 	case state == trialFailed:
-		p.lowerAll(u.current, ofFailedRevision)
+		p.ranks.lower(ofFailedRevision, u.current...)
 		p.handBack(u)
 		p.planSecondTrial(u)
 	case target != nil:
 		p.targets = append(p.targets, target.UID)
-		p.lowerAll(u.old, ofOldRevision)
+		p.ranks.lower(ofOldRevision, u.old...)
 		if state == trialPending {
-			p.lowerAll(u.current, awaitsTrial)
-			delete(p.lower, target.UID)
+			others := filter(u.current, func(c candidate) bool { return c.UID != target.UID })
+			p.ranks.lower(awaitsTrial, others...)
 			if target.app.ended != nil && !target.active { // after a failed start, a sidecar takes the lowest priority
 				p.floor = timing.LowestPriority
 			}
@@ -113,7 +113,7 @@ func (p *planner) planUpdate(u update) {
 
 	if len(u.fallbacks) > 0 || len(u.strays) > 0 {
 		untrusted := filter(u.old, func(c candidate) bool { return !c.trusted() })
-		p.lowerAll(untrusted, ofFailedRevision)
+		p.ranks.lower(ofFailedRevision, untrusted...)
 	}
 }
 
@@ -129,12 +129,6 @@ func (p *planner) recordTrial(u update, state revisionState) {
 				r.Repeated = u.name
 			}
 		})
-	}
-}
-
-func (p *planner) lowerAll(candidates []candidate, reason lowering) {
-	for _, c := range candidates {
-		p.lower[c.UID] = reason
 	}
 }
 

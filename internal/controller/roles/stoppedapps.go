@@ -17,21 +17,29 @@ const stoppedTooLong = 3 * time.Second
 func (p *planner) planStoppedApps() {
 	standbyRuns := p.standbyRuns()
 	for _, c := range p.candidates {
-		wasLowered := loweringOf(c.Pod) == appNotRunning
-		switch {
-		case !c.alive:
-		case wasLowered && (c.app.running.IsZero() || !p.lastedElseRequeue(c.app.running, worksAfter)):
-			p.lower[c.UID] = appNotRunning
-		case standbyRuns && !c.appRuns() && p.stopped(c):
-			p.lower[c.UID] = appNotRunning
+		if !c.alive {
+			continue
 		}
-		appIsDown := !c.appRuns() && p.lower[c.UID] == appNotRunning
-		if c.active && appIsDown && standbyRuns {
+		unreliable := p.stillRecovers(c) || (standbyRuns && !c.appRuns() && p.stopped(c))
+		if !unreliable {
+			continue
+		}
+		p.ranks.lower(appNotRunning, c)
+		if c.active && !c.appRuns() && standbyRuns {
 			p.propose(move{cause: stoppedApp, from: c, why: fmt.Sprintf(
 				"container %s has not run since %s, but a standby's container runs: see kubectl describe pod --namespace %s %s",
 				c.app.name, c.app.stopped.UTC().Format(time.TimeOnly), c.Namespace, c.Name)})
 		}
 	}
+}
+
+// stillRecovers reports whether an earlier plan has found the app container down, and it does not count
+// as working yet.
+func (p *planner) stillRecovers(c candidate) bool {
+	if loweringOf(c.Pod) != appNotRunning {
+		return false
+	}
+	return c.app.running.IsZero() || !p.lastedElseRequeue(c.app.running, worksAfter)
 }
 
 // appRuns reports whether the app container runs. A busy kubelet reports a start late, so a term
@@ -65,7 +73,7 @@ func (p *planner) stopped(c candidate) bool {
 // standbyRuns reports whether a standby whose app runs can take over.
 func (p *planner) standbyRuns() bool {
 	return slices.ContainsFunc(p.candidates, func(c candidate) bool {
-		reason := p.lower[c.UID]
+		reason := p.ranks[c.UID]
 		appWorks := loweringOf(c.Pod) != appNotRunning
 		ableStandby := !c.active && c.canTakeOver()
 		mayWin := reason == "" || reason == ofOldRevision

@@ -63,10 +63,11 @@ func (p *planner) liveStrays() []candidate {
 // rankStrays ranks a fallback like an old revision, and each other stray Pod last.
 func (p *planner) rankStrays() {
 	for _, c := range p.liveStrays() {
-		p.lower[c.UID] = stray
+		reason := stray
 		if p.isFallback(c) {
-			p.lower[c.UID] = ofOldRevision
+			reason = ofOldRevision
 		}
+		p.ranks.lower(reason, c)
 		if c.gateReason() == "" { // an orphaned ReplicaSet still makes Pods, which must become Ready
 			p.setGate(c, true, oldRevision, time.Time{})
 		}
@@ -116,7 +117,7 @@ func (c candidate) mayWaitFor(other candidate) bool {
 // they show a failed revision and an app that does not run.
 func (p *planner) maySucceedStray(c candidate) bool {
 	able := c.canTakeOver() || slices.Contains(p.targets, c.UID)
-	mayWin := slices.Contains([]lowering{"", nodeCordoned, ofOldRevision}, p.lower[c.UID])
+	mayWin := slices.Contains([]lowering{"", nodeCordoned, ofOldRevision}, p.ranks[c.UID])
 	return c.owned() && able && mayWin
 }
 

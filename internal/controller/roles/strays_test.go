@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ func (namedSets) Get(_ context.Context, key client.ObjectKey, set client.Object,
 	case "orders-orphaned":
 	default:
 		set.SetOwnerReferences([]metav1.OwnerReference{{Kind: "Rollout", Name: "orders", Controller: new(true)}})
+		set.SetAnnotations(map[string]string{"deployment.kubernetes.io/revision": strings.TrimPrefix(key.Name, "orders-r")})
 	}
 	return nil
 }
@@ -94,9 +96,9 @@ func TestOnlyAStrayHolderHandsOver(t *testing.T) {
 			for _, after := range []time.Duration{0, 29 * time.Second, 30 * time.Second} {
 				p := planAfter(t, &f, after, holder, standby)
 				want := c.handsOver && after == 30*time.Second
-				if p.lower[holder.UID] != c.lowered || (p.move != nil) != want || want && !p.move.cause.planned() {
+				if p.ranks[holder.UID] != c.lowered || (p.move != nil) != want || want && !p.move.cause.planned() {
 					t.Errorf("after %v: lowered %v, move %v; want %q, and a planned move: %v",
-						after, p.lower, p.move != nil, c.lowered, want)
+						after, p.ranks, p.move != nil, c.lowered, want)
 				}
 			}
 		})

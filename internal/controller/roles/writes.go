@@ -49,7 +49,7 @@ func (w write) whole() change {
 func (s situation) writes() []write {
 	priorities := map[types.UID]map[string]any{}
 	if s.planned {
-		priorities = priorityChanges(s.pods, s.plan.lower, s.plan.floor)
+		priorities = priorityChanges(s.pods, s.plan.ranks, s.plan.floor)
 	}
 
 	var standbys, active []write
