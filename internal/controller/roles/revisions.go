@@ -68,7 +68,7 @@ func (r owners) newestOf(ctx context.Context, pods []*corev1.Pod, besideStrays b
 }
 
 // newest reads the newest revision from the owners of the Pods. The age of a Pod does not tell,
-// because Kubernetes may replace a Pod of an old revision during the rollout.
+// because a Deployment or a StatefulSet may replace a Pod of an old revision during the rollout.
 func (r owners) newest(ctx context.Context, namespace string, pods []*corev1.Pod) (revision, error) {
 	newest := revision{}
 	highest := int64(-1)
@@ -79,7 +79,7 @@ func (r owners) newest(ctx context.Context, namespace string, pods []*corev1.Pod
 		case "StatefulSet":
 			return r.updateRevision(ctx, key)
 		case "DaemonSet":
-			return r.latestGeneration(ctx, key, pods)
+			return r.youngestRevision(ctx, key, pods)
 		}
 
 		set, err := r.replicaSet(ctx, key)
@@ -105,10 +105,10 @@ func (r owners) updateRevision(ctx context.Context, key types.NamespacedName) (r
 	return revision{set.Status.UpdateRevision, seconds(set.Spec.MinReadySeconds)}, nil
 }
 
-// latestGeneration returns the revision of the DaemonSet's Pod with the highest template
-// generation. That is the newest revision, because a DaemonSet creates Pods only from its present
-// template.
-func (r owners) latestGeneration(
+// youngestRevision returns the revision of the DaemonSet's youngest Pod. That is the newest revision,
+// because a DaemonSet creates Pods only from its present template. The template's generation decides
+// only within one second, because a DaemonSet that is created again counts from 1.
+func (r owners) youngestRevision(
 	ctx context.Context, key types.NamespacedName, pods []*corev1.Pod,
 ) (revision, error) {
 	set := &appsv1.DaemonSet{}
@@ -119,7 +119,9 @@ func (r owners) latestGeneration(
 		n, _ := strconv.Atoi(pod.Labels[podcache.TemplateGeneration])
 		return n
 	}
-	newest := slices.MaxFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(generation(a), generation(b)) })
+	newest := slices.MaxFunc(pods, func(a, b *corev1.Pod) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(generation(a), generation(b)))
+	})
 	return revision{podview.Revision(newest), seconds(set.Spec.MinReadySeconds)}, nil
 }
 

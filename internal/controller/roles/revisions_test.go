@@ -19,7 +19,7 @@ func (daemonSetReader) Get(_ context.Context, _ client.ObjectKey, set client.Obj
 	return nil
 }
 
-func TestTheNewestRevisionOfADaemonSetHasTheHighestGeneration(t *testing.T) {
+func TestTheGenerationDecidesBetweenDaemonSetPodsOfOneAge(t *testing.T) {
 	of := func(hash, generation string) edit {
 		return func(p *corev1.Pod) {
 			p.OwnerReferences = []metav1.OwnerReference{
