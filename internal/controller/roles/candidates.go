@@ -85,10 +85,7 @@ func (c candidate) sidecarReason() string {
 	return podview.Condition(c.Pod, annotations.ActiveCondition).Reason
 }
 
-// trusted reports whether the Pod's revision has passed its trial, or has needed none.
-func (c candidate) trusted() bool {
-	return c.gateReason().isProof() || c.gateReason() == oldRevision || c.gateReason() == ""
-}
+func (c candidate) trusted() bool { return podview.Trusted(c.Pod) }
 
 func (c candidate) gone() bool { return !c.alive }
 

@@ -333,3 +333,33 @@ func TestRolloutDoesNotWaitIfAnotherWorkloadIsActive(t *testing.T) {
 	expectPlan(t, []*corev1.Pod{other, podNamed("a", ofRevision("r2"), able, gated(""))}, "r2",
 		planned{works: map[string]gateReason{"a": "True " + otherWorkload}})
 }
+
+func TestARenamedWorkloadSkipsNoTrial(t *testing.T) {
+	former := func(edits ...edit) *corev1.Pod {
+		return podNamed("former", append(edits, able, activeFor(time.Hour))...)
+	}
+	renamed := func(edits ...edit) *corev1.Pod {
+		return podNamed("a", append([]edit{ofRevision("r2"), able, gated("")}, edits...)...)
+	}
+	runsFor := func(d time.Duration) edit {
+		return func(p *corev1.Pod) { p.Status.ContainerStatuses[0].State = running(d) }
+	}
+	const waits, skips = "False " + commandNotTried, "True " + otherWorkload
+	for name, c := range map[string]struct {
+		pods      []*corev1.Pod
+		condition gateReason
+		requeue   time.Duration
+	}{
+		"the new Pod has not started": {[]*corev1.Pod{former(), renamed(neverStarted)}, waits, 0},
+		"it has stood by for 9 s":     {[]*corev1.Pod{former(), renamed(runsFor(9 * time.Second))}, waits, time.Second},
+		"the deleted app still stops": {[]*corev1.Pod{former(deleted), renamed(runsFor(time.Minute))}, waits, 0},
+		"the other workload stays":    {[]*corev1.Pod{former(), renamed(runsFor(10 * time.Second))}, skips, 0},
+		"another cluster has held the lock for 9 s": {
+			[]*corev1.Pod{renamed(runsFor(9*time.Second), reports(annotations.HeldElsewhere))}, waits, time.Second,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			expectPlan(t, c.pods, "r2", planned{works: map[string]gateReason{"a": c.condition}, requeueAfter: c.requeue})
+		})
+	}
+}

@@ -35,9 +35,9 @@ const (
 	commandNotTried  gateReason = "CommandNotTried"
 	commandOnTrial   gateReason = "CommandOnTrial"
 	commandStarted   gateReason = "CommandStarted" // on trial, and already Ready
-	commandWorks     gateReason = "CommandWorks"
-	otherWorkload    gateReason = "OtherWorkloadActive"
-	oldRevision      gateReason = "OldRevision" // the Pod was created when its revision was already old
+	commandWorks     gateReason = annotations.TrialPassed
+	otherWorkload    gateReason = annotations.OtherWorkloadActive
+	oldRevision      gateReason = annotations.OldRevision // the Pod was created when its revision was already old
 	commandFailed    gateReason = annotations.CommandFailed
 	commandNotReady  gateReason = annotations.CommandNotReady
 	trialInterrupted gateReason = annotations.TrialInterrupted

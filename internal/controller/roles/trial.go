@@ -1,7 +1,6 @@
 package roles
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // This file judges a revision. A revision is proven when one whole Pod has passed all its probes
@@ -18,6 +18,11 @@ import (
 // startedAfter is how long a command without probes must run before it counts as passing. A command
 // that fails at the start ends earlier.
 const startedAfter = time.Second
+
+// skipAfter is how long a new Pod waits for a lock that is held elsewhere, before it skips its trial.
+// In a rename, Helm deletes the old workload just after it has created the new one. Without the wait,
+// the new Pods would be Ready while the old app stops, so Helm would accept a broken version.
+const skipAfter = 10 * time.Second
 
 // trialLength is at least as long as Kubernetes alone would watch a new Pod.
 func (u update) trialLength() time.Duration { return max(worksAfter, u.minReady) }
@@ -47,12 +52,19 @@ func (p *planner) stateOf(u update) revisionState {
 		return trialPassed
 	case failed && len(u.fallbacks) > 0:
 		return trialFailed
-	case proof.proven(), u.heldElsewhere: // the command cannot run now, so the rollout must not wait
-		return cmp.Or(proof, trialSkipped)
+	case proof.proven():
+		return proof
+	case u.heldElsewhere && slices.ContainsFunc(gated, p.hasStoodBy):
+		return trialSkipped // the command cannot run, so the rollout must not wait
 	case failed:
 		return trialFailed
 	}
 	return trialPending
+}
+
+// hasStoodBy reports whether the Pod has waited for long enough to skip its trial.
+func (p *planner) hasStoodBy(c candidate) bool {
+	return !c.app.running.IsZero() && p.lastedElseRequeue(c.app.running, skipAfter)
 }
 
 // proves reports whether the Pod has passed the trial. A command without probes may also do its
@@ -111,7 +123,8 @@ func (f failure) explain(u update, c candidate) string {
 	case f.text == "":
 		return ""
 	case len(u.fallbacks) == 0:
-		return f.text + ". No Pod of a working revision can take over. This Pod becomes Ready when its command works"
+		return f.text + ". No Pod of a working revision can take over. This Pod becomes Ready when its command " +
+			"works. Correct the command, or " + podview.RollbackAdvice
 	case u.earnsSecondTrial(c, f):
 		return fmt.Sprintf("%s. A Pod of the old revision keeps the role, and the controller repeats the trial once, in a "+
 			"minute. To try sooner, run kubectl delete pod --namespace %s %s", f.text, c.Namespace, c.Name)

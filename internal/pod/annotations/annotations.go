@@ -110,6 +110,13 @@ const ActiveCondition = Prefix + "active"
 // tool read it.
 const CommandWorks = Prefix + "command-works"
 
+// Reasons of the condition CommandWorks if the revision has passed its trial, or has needed none.
+const (
+	TrialPassed         = "CommandWorks"
+	OtherWorkloadActive = "OtherWorkloadActive"
+	OldRevision         = "OldRevision"
+)
+
 // Reasons of the condition CommandWorks after a failure.
 const (
 	CommandFailed   = "CommandFailed"
