@@ -1,6 +1,7 @@
 package roles
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -33,6 +34,8 @@ type cluster struct {
 	leftBehind []*modelPod
 	orphaned   []string // ReplicaSets
 	created    int
+	// lostGenerations are those of a former DaemonSet, whose Pods the present one has adopted.
+	lostGenerations int
 	// endedBesideOld means that the app of a new Pod has ended while an old Pod existed.
 	endedBesideOld bool
 	oldRestarted   bool // by a fault of its machine
@@ -84,7 +87,11 @@ func (c *cluster) available(p *modelPod) bool {
 }
 
 func (c *cluster) rolledOut() bool {
-	return len(c.that(c.old)) == 0 && len(c.that(c.available)) == c.replicas
+	wanted := c.replicas
+	if c.podlease && c.readiness != "" {
+		wanted = 1
+	}
+	return len(c.that(c.old)) == 0 && len(c.pods) == c.replicas && len(c.that(c.available)) == wanted
 }
 
 func (c *cluster) runWorkloadController() {
@@ -98,26 +105,41 @@ func (c *cluster) runWorkloadController() {
 	}
 }
 
-// runDeployment deletes unavailable old Pods first, and the labelled one last. Recreate is a rolling
-// update in which all Pods may be unavailable.
+// runDeployment deletes unavailable old Pods first. Recreate is a rolling update in which all Pods may
+// be unavailable.
 func (c *cluster) runDeployment() {
 	for len(c.pods)-len(c.that(c.old)) < c.replicas && len(c.pods) < c.replicas+c.surge {
 		c.create(0)
 	}
 	needed := c.replicas - c.unavailable
 	waiting := len(c.that(func(p *modelPod) bool { return !c.old(p) && !c.available(p) }))
-	for _, p := range c.that(c.old) {
+	for _, p := range c.oldInOrderOfDeletion() {
 		if !c.available(p) && len(c.pods)-waiting > needed {
 			c.delete(p)
 		}
 	}
-	for _, role := range []string{"", annotations.RoleStandby, annotations.RoleActive} {
-		for _, p := range c.that(c.old) {
-			if p.Labels[annotations.Role] == role && len(c.that(c.available)) > needed {
-				c.delete(p)
-			}
+	for _, p := range c.oldInOrderOfDeletion() {
+		if len(c.that(c.available)) > needed {
+			c.delete(p)
 		}
 	}
+}
+
+// oldInOrderOfDeletion begins with the oldest ReplicaSet. That deletes its unready Pods first, and the
+// labelled one last.
+func (c *cluster) oldInOrderOfDeletion() []*modelPod {
+	worth := func(p *modelPod) (n int) {
+		if !p.readySince.IsZero() {
+			n += 2
+		}
+		if p.Labels[annotations.Role] == annotations.RoleActive {
+			n++
+		}
+		return n
+	}
+	old := c.that(c.old)
+	slices.SortStableFunc(old, func(a, b *modelPod) int { return cmp.Or(a.revision-b.revision, worth(a)-worth(b)) })
+	return old
 }
 
 func (c *cluster) in(slot int) []*modelPod {
@@ -132,6 +154,12 @@ func (c *cluster) runStatefulSet() {
 		if c.ordered && !c.available(c.in(slot)[0]) {
 			return
 		}
+	}
+	if c.unreadyFirst && len(c.that(c.available)) < c.replicas {
+		for _, p := range c.that(func(p *modelPod) bool { return c.old(p) && !c.available(p) }) {
+			c.delete(p)
+		}
+		return
 	}
 	for slot := c.replicas - 1; slot >= 0; slot-- {
 		p := c.in(slot)[0]
@@ -182,10 +210,16 @@ func (c *cluster) create(slot int) {
 		OwnerReferences: []metav1.OwnerReference{owner},
 		Labels: map[string]string{
 			"pod-template-hash": hash, appsv1.ControllerRevisionHashLabelKey: hash,
-			"pod-template-generation": strconv.Itoa(c.newest),
+			"pod-template-generation": strconv.Itoa(c.newest - c.lostGenerations),
 		},
 		Annotations: map[string]string{annotations.Inject: annotations.True, annotations.OnLoss: annotations.OnLossExec},
 	}}
+	if c.sidecarAlone {
+		delete(pod.Annotations, annotations.OnLoss)
+	}
+	if c.readiness != "" {
+		pod.Annotations[annotations.Readiness] = c.readiness
+	}
 	if c.podlease {
 		result := injection.Inject(pod, podplan.Request{Namespace: "shop"}, modelSettings)
 		if result.Refusal != nil {

@@ -157,7 +157,7 @@ func TestFailingMachinesDecideNoTrial(t *testing.T) {
 			}) {
 				t.Errorf("the role was sent to a silent machine\n%q\n%+v", story, s)
 			}
-			if s.release.neverListens && !c.oldRestarted && len(control.that(control.old)) > 0 {
+			if s.release.neverListens && !c.oldRestarted && !s.losesFallback() && len(control.that(control.old)) > 0 {
 				if kept++; !c.oldPodWorks() {
 					t.Errorf("no old Pod works again\n%q\n%+v", story, s)
 				}

@@ -120,8 +120,7 @@ func TestAGoodReleaseReplacesStrayPods(t *testing.T) {
 			c.newest++
 			strayHeld := c.run(5*time.Minute, strayHolds)
 			// A strategy may delete all good Pods first, and only a probe finds an app that never listens.
-			keepsOldPod := s.unavailable < s.replicas && (s.kind != "StatefulSet" || s.replicas > 1)
-			if keepsOldPod && (c.release.exits || s.probes[0].readiness) {
+			if s.keepsOldPod() && !s.losesFallback() && (c.release.exits || s.probes[0].readiness) {
 				if keptOut++; strayHeld || !c.keepsWorking(2) {
 					t.Errorf("a broken release replaces the good one (a stray Pod was active: %v): %+v", strayHeld, s)
 				}
@@ -214,7 +213,7 @@ func TestTheReplacementOfARelabelledHolderOutlastsABrokenRelease(t *testing.T) {
 	t.Parallel()
 	for seed := range longSeeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			s := newScenario(seed)
+			s := ungatedScenario(seed)
 			s.kind, s.replicas, s.surge, s.unavailable = "ReplicaSet", oneOf(s.random, 1, 1, 2), 1, 0
 			s.probes[0].readiness = true
 			s.release = oneOf(s.random, app{exits: true, code: 1}, app{neverListens: true})
@@ -288,5 +287,22 @@ func TestARollbackThatChangesNoPodCompletes(t *testing.T) {
 	c.newest--
 	if !c.run(time.Minute, c.rolledOut) {
 		t.Error("the controller has not noticed the rollback")
+	}
+}
+
+func TestADaemonSetThatIsCreatedAgainGetsItsTrial(t *testing.T) {
+	s := ungatedScenario(0)
+	s.kind, s.replicas, s.surge, s.unavailable = "DaemonSet", 2, 0, 1
+	s.probes, s.release = []probeSet{{readiness: true, period: 2}}, app{}
+	c, _ := rollOut(t, s, true)
+
+	c.lostGenerations = c.newest
+	c.release = app{neverListens: true}
+	c.newest++
+	if !c.keepsWorking(2) {
+		t.Fatal("a release that never listens replaces the good one")
+	}
+	if !c.correctRelease() {
+		t.Error("the corrected release does not arrive")
 	}
 }

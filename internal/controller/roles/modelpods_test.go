@@ -68,15 +68,23 @@ func (c *cluster) newModelPod(pod *corev1.Pod, slot int) *modelPod {
 
 // answers reports whether the app answers. All probes of all containers need that.
 func (c *cluster) answers(p *modelPod) bool {
+	if c.sidecarAlone {
+		return !p.app.neverListens
+	}
 	return !p.commandSince.IsZero() && !p.app.neverListens && c.now.Sub(p.commandSince) >= p.app.listensAfter
 }
 
+// oldPodWorks also wants a gated Pod to be Ready, unless it cannot write its gate.
 func (c *cluster) oldPodWorks() bool {
-	return c.holder != nil && c.old(c.holder) && c.answers(c.holder)
+	p := c.holder
+	if p == nil || !c.old(p) || !c.answers(p) {
+		return false
+	}
+	return c.readiness == "" || p.refused || c.available(p)
 }
 
 func (c *cluster) runKubelet(p *modelPod) {
-	ready := true
+	ready := !c.podlease || c.probeSidecar(p)
 	for _, k := range p.containers {
 		before := *k.status
 		c.runContainer(p, k)
@@ -89,6 +97,21 @@ func (c *cluster) runKubelet(p *modelPod) {
 	if p.readySince = cmp.Or(p.readySince, c.now); !ready {
 		p.readySince = time.Time{}
 	}
+}
+
+// probeSidecar runs the sidecar's readiness probe, and returns the result.
+func (c *cluster) probeSidecar(p *modelPod) bool {
+	ready := true
+	switch c.readiness {
+	case annotations.ReadinessActive:
+		ready = p == c.holder
+	case annotations.ReadinessGate: // a former holder fails until it has closed its gate
+		ready = p == c.holder || podview.Condition(p.Pod, annotations.ActiveCondition).Status != corev1.ConditionTrue
+	}
+	status := &p.Status.InitContainerStatuses[0]
+	c.changed = c.changed || status.Ready != ready
+	status.Ready = ready
+	return ready
 }
 
 func (c *cluster) runContainer(p *modelPod, k *modelContainer) {
@@ -204,6 +227,9 @@ func (c *cluster) runSidecars() {
 		c.publishHolder(p)
 	}
 	standbys := c.all(func(p *modelPod) bool {
+		if c.sidecarAlone && !c.answers(p) {
+			return false
+		}
 		// Only the lowest rank waits for long enough to matter here: for half a TTL.
 		waits := p.priority() == lowestLimit && c.now.Sub(c.busyUntil) < 5*time.Second
 		return p.reachable() && p.containers[0].status.State.Running != nil && !c.now.Before(p.restsUntil) && !waits
@@ -253,7 +279,11 @@ func (c *cluster) publish(p *modelPod, role, since, reason string) {
 	}
 	p.Labels[annotations.Role] = role
 	p.Annotations[annotations.ActiveSince] = since
-	c.setCondition(p, corev1.PodCondition{Type: annotations.ActiveCondition, Reason: reason})
+	status := corev1.ConditionFalse
+	if role == annotations.RoleActive {
+		status = corev1.ConditionTrue
+	}
+	c.setCondition(p, corev1.PodCondition{Type: annotations.ActiveCondition, Status: status, Reason: reason})
 }
 
 // publishHolder names a new holder as late as a sidecar may. A former holder stays named until then.

@@ -12,9 +12,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-const defaultSeeds = 5
+const (
+	defaultSeeds = 5
+	// slowStart outlasts the failure threshold of each readiness probe.
+	slowStart = 50 * time.Second
+)
 
 var seeds = flag.Uint64("seeds", defaultSeeds, "how many random rollouts each test tries; make sim tries more")
 
@@ -28,6 +33,9 @@ type scenario struct {
 	kind                         string // of the Pods' owner
 	replicas, surge, unavailable int
 	ordered                      bool
+	unreadyFirst                 bool   // a Parallel StatefulSet replaces unready old Pods at once, as from Kubernetes 1.37
+	readiness                    string // active or gate; empty if standbys are Ready
+	sidecarAlone                 bool   // the app runs in all Pods, without podlease exec
 	minReady                     time.Duration
 	probes                       []probeSet // one for each container
 	release                      app
@@ -49,7 +57,31 @@ type app struct {
 
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
+// newScenario draws any workload. A third of them are readiness-gated.
 func newScenario(seed uint64) scenario {
+	if seed%3 == 2 {
+		return gatedScenario(seed)
+	}
+	return ungatedScenario(seed)
+}
+
+// gatedScenario draws only the workloads that the webhook accepts, and whose updates do not stall.
+func gatedScenario(seed uint64) scenario {
+	s := ungatedScenario(seed)
+	s.readiness = oneOf(s.random, annotations.ReadinessActive, annotations.ReadinessGate)
+	if s.kind != "StatefulSet" {
+		s.kind = "ReplicaSet"
+		s.unavailable = max(s.unavailable, s.replicas-1)
+		return s
+	}
+	s.ordered = false
+	if !s.unreadyFirst {
+		s.replicas = min(s.replicas, 2)
+	}
+	return s
+}
+
+func ungatedScenario(seed uint64) scenario {
 	r := rand.New(rand.NewPCG(seed, 0))
 	coin := func() bool { return r.IntN(2) == 0 }
 	s := scenario{
@@ -68,9 +100,22 @@ func newScenario(seed uint64) scenario {
 		app{exits: true, exitsAfter: seconds(oneOf[int32](r, 8, 20, 30, 90))})
 	s.release.listensAfter, s.release.code = seconds(oneOf[int32](r, 0, 3)), oneOf[int32](r, 0, 1, 1)
 	if s.probes[0].startup && len(s.probes) == 1 && coin() { // only a startup probe allows a slow start
-		s.release.listensAfter = 50 * time.Second
+		s.release.listensAfter = slowStart
 	}
+	s.unreadyFirst = s.kind == "StatefulSet" && coin()
 	return s
+}
+
+// keepsOldPod reports whether the strategy keeps a Ready old Pod until a new one is available.
+func (s scenario) keepsOldPod() bool {
+	return s.unavailable < s.replicas && (s.kind != "StatefulSet" || s.replicas > 1)
+}
+
+// losesFallback reports whether Kubernetes may delete the fallback because it is unready: as a gated
+// standby, or while its app starts again.
+func (s scenario) losesFallback() bool {
+	startsSlowly := s.release.listensAfter == slowStart
+	return s.unreadyFirst && !s.ordered && (s.readiness != "" || startsSlowly)
 }
 
 func (s scenario) containers() (containers []corev1.Container) {
@@ -123,7 +168,7 @@ func TestRolloutsEndAsInKubernetesAlone(t *testing.T) {
 				if completed++; !completes {
 					t.Errorf("the rollout does not complete: %+v", s)
 				}
-			case len(control.that(control.old)) == 0:
+			case len(control.that(control.old)) == 0, s.losesFallback():
 			case old == 0 && s.outlastsTrial() && !got.endedBesideOld:
 				tooLate++ // Kubernetes alone only notices it because each further Pod needs time to start
 			case old == 0:
