@@ -198,15 +198,15 @@ func (a *app) addPauses() (err error) {
 	return err
 }
 
-// addMachines follows the heartbeats in every replica. Without them, the controller knows only what
-// Kubernetes says about Pods.
+// addMachines follows the heartbeats and marks Pods in every replica, because the leader may die with
+// a machine. Without heartbeats, the controller knows only what Kubernetes says about Pods.
 func (a *app) addMachines() error {
 	a.machines = &machines.Controller{Cached: a.manager.GetClient(), Live: a.live, RoleLabel: a.File.RoleLabel,
 		Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("machines")}
 	if !a.Heartbeats {
 		return nil
 	}
-	return a.machines.WatchHeartbeats(a.manager)
+	return a.machines.SetupWithManager(a.manager)
 }
 
 func (a *app) addIndexes() error {
@@ -252,8 +252,5 @@ func (a *app) addControllers(t *term) error {
 		}
 	}
 
-	if a.Heartbeats {
-		err = a.machines.SetupWithManager(t)
-	}
-	return errors.Join(err, namespaces.SetupWithManager(t, a.GracePeriod), writer.SetupWithManager(t, t.metrics))
+	return errors.Join(namespaces.SetupWithManager(t, a.GracePeriod), writer.SetupWithManager(t, t.metrics))
 }

@@ -43,19 +43,19 @@ type Controller struct {
 	leases nodeLeases
 }
 
-// WatchHeartbeats registers the watch that every replica runs.
-func (c *Controller) WatchHeartbeats(mgr ctrl.Manager) error {
+// SetupWithManager registers the watch of the heartbeats, and the controller. Its keys are the names
+// of Kubernetes nodes. Several replicas can run it at once, because a mark needs an unchanged Pod.
+func (c *Controller) SetupWithManager(mgr ctrl.Manager) error {
 	coordination, err := coordinationclient.NewForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
 	if err != nil {
 		return fmt.Errorf("create a client for the Leases of machines: %w", err)
 	}
 	c.leases.client = coordination.Leases(corev1.NamespaceNodeLease)
 	c.leases.log = c.Log
-	return mgr.Add(&c.leases)
-}
+	if err := mgr.Add(&c.leases); err != nil {
+		return fmt.Errorf("add the watch of the Leases of machines: %w", err)
+	}
 
-// SetupWithManager registers the controller. Its keys are the names of Kubernetes nodes.
-func (c *Controller) SetupWithManager(mgr ctrl.Manager) error {
 	return builder.TypedControllerManagedBy[string](mgr).Named("machines").
 		WithOptions(controller.TypedOptions[string]{MaxConcurrentReconciles: workers}).
 		WatchesRawSource(source.TypedFunc[string](c.scan)).
@@ -97,7 +97,8 @@ func (c *Controller) reconcile(ctx context.Context, node string) (ctrl.Result, e
 }
 
 // markable returns the Pods of a machine that the controller would mark, judged by the cache alone.
-// waiting means that another Pod may follow, for example after a fail-over.
+// waiting means that another Pod may follow, for example after a fail-over. It also notes the marks
+// that it finds.
 func (c *Controller) markable(ctx context.Context, node string) (pods []*corev1.Pod, waiting bool, err error) {
 	list := &corev1.PodList{}
 	if err := c.Cached.List(ctx, list, podcache.OnNode(node), client.UnsafeDisableDeepCopy); err != nil {
@@ -105,6 +106,9 @@ func (c *Controller) markable(ctx context.Context, node string) (pods []*corev1.
 	}
 	for i := range list.Items {
 		pod := &list.Items[i]
+		if marked(pod) { // perhaps by another replica; otherwise this one would undo the kubelet's correction
+			c.leases.noteMark(node, pod.UID)
+		}
 		if !c.candidate(pod).suspect() {
 			continue
 		}

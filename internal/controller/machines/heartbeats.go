@@ -31,7 +31,7 @@ type heartbeat struct {
 	duration          time.Duration // of the Lease, 40 s by default
 	version           string        // of the Lease
 	delayAllowedUntil time.Time     // a missing heartbeat means nothing before this time
-	marked            []types.UID   // the Pods that the controller has marked since then
+	marked            []types.UID   // the Pods that any replica has marked since then
 	// listed means that the controller has only found the Lease, whose last renewal may be of any age.
 	listed  bool
 	silence Silence // the latest one that has ended
@@ -102,7 +102,7 @@ func (h *heartbeats) of(node string) heartbeat {
 func (h *heartbeats) noteMark(node string, pod types.UID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if b, ok := h.last[node]; ok {
+	if b, ok := h.last[node]; ok && !slices.Contains(b.marked, pod) {
 		b.marked = append(slices.Clip(b.marked), pod)
 		h.last[node] = b
 	}
