@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const allowSignals = "allow signals in the profile of AppArmor, SELinux or seccomp"
+
 // Signal sends a signal to a process, as that process's user if necessary. It returns an error only
 // if the kernel refuses, and the process can still work. As in kill(2), a negative pid is a group.
 func Signal(pid int, sig syscall.Signal) error {
@@ -19,14 +22,20 @@ func Signal(pid int, sig syscall.Signal) error {
 }
 
 // SignalGroup sends a signal to each process of a group, once. The kernel skips the members of other
-// users without an error, so SignalGroup looks for those among known.
-func SignalGroup(group int, known []int, sig syscall.Signal) {
-	_ = syscall.Kill(-group, sig)
+// users without an error, so SignalGroup looks for those among known. It returns the first refusal.
+func SignalGroup(group int, known []int, sig syscall.Signal) error {
+	ofGroup := syscall.Kill(-group, sig)
+	var ofMembers []error
 	for _, pid := range known {
 		if GroupOf(pid) == group && skipped(pid, sig) {
-			_ = Signal(pid, sig) // a second signal to the group would reach this user's processes again
+			// A second signal to the group would reach this user's processes again.
+			ofMembers = append(ofMembers, Signal(pid, sig))
 		}
 	}
+	if len(ofMembers) > 0 { // if all members have another user, the group's error proves nothing
+		return cmp.Or(ofMembers...)
+	}
+	return refusal(-group, ofGroup)
 }
 
 // skipped reports whether kill(2) leaves a process out because of its user.
@@ -42,14 +51,24 @@ func sessionOf(pid int) int {
 	return session
 }
 
-// CheckSignal predicts the error of Signal. It does not try the process's user, because a working
-// app could not open /proc/1/fd/1 in that moment.
-func CheckSignal(pid int) error {
-	err := syscall.Kill(pid, 0)
-	if errors.Is(err, syscall.EPERM) && mayChangeUser() {
-		return nil
+// CheckSignal predicts the first error of Signal for these processes. It does not try a process's
+// user, because a working app could not open /proc/1/fd/1 in that moment.
+func CheckSignal(pids []int) error {
+	// AppArmor allows signal 0 even if it refuses all others. A real signal could disturb the app, but
+	// this process usually has the same profile, and Go ignores SIGURG.
+	if err := syscall.Kill(os.Getpid(), syscall.SIGURG); err != nil {
+		return fmt.Errorf("test signal to podlease exec itself: %w: %s", err, allowSignals)
 	}
-	return refusal(pid, err)
+	for _, pid := range pids {
+		err := syscall.Kill(pid, 0)
+		if errors.Is(err, syscall.EPERM) && mayChangeUser() {
+			continue
+		}
+		if refused := refusal(pid, err); refused != nil {
+			return refused
+		}
+	}
+	return nil
 }
 
 func mayChangeUser() bool {
@@ -62,7 +81,7 @@ func refusal(pid int, err error) error {
 	if err == nil || errors.Is(err, syscall.ESRCH) {
 		return nil
 	}
-	cure := "allow signals in the profile of AppArmor, SELinux or seccomp"
+	cure := allowSignals
 	if errors.Is(err, syscall.EPERM) {
 		cure = "run podlease exec as that process's user, or as root with the capability CAP_KILL"
 	}

@@ -88,11 +88,9 @@ func (t *tree) watchRights(keeperPID int) {
 		}
 		pids := processes.Descendants(keeperPID, nil)
 		t.command.locked(func() { pids = t.orOwnProcess(pids) })
-		for _, pid := range pids {
-			if err := processes.CheckSignal(pid); err != nil {
-				t.command.log.Error(err, "podlease exec may not signal the command, so it cannot ask it to stop")
-				return
-			}
+		if err := processes.CheckSignal(pids); err != nil {
+			t.command.log.Error(err, "podlease exec may not signal the command, so it cannot ask it to stop")
+			return
 		}
 	}
 }

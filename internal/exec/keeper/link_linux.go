@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -32,7 +33,22 @@ type status struct {
 	Received     uint32 // how many signals the keeper itself has got; the last one was LastReceived
 	LastReceived int32
 	Gone         bool // all processes have exited
+
+	Refusals      uint32 // how many signals the kernel has refused; the next two fields describe the last one
+	RefusedSignal int32
+	Refusal       logText
 }
+
+// logText is a text for the guard's log. It has a fixed size, like all parts of a message.
+type logText [200]byte
+
+// newLogText cuts a text that is too long.
+func newLogText(s string) (t logText) {
+	copy(t[:], s)
+	return t
+}
+
+func (t logText) String() string { return strings.TrimRight(string(t[:]), "\x00") }
 
 // link is one end of the socket between the guard and the keeper. Both are the same program, so the
 // messages need no version.

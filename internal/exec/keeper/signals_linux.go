@@ -63,7 +63,7 @@ func (k *keeper) signal(sig syscall.Signal) {
 	case k.status.Exited:
 		k.signalGroupAndOthers(sig, sig)
 	case !k.ToGroup:
-		_ = processes.Signal(int(k.status.PID), sig)
+		k.signalProcess(int(k.status.PID), sig)
 	case sig == syscall.SIGTERM:
 		k.sigtermSent = true
 		k.withoutTERM = k.signalGroup(sig)
@@ -72,9 +72,24 @@ func (k *keeper) signal(sig syscall.Signal) {
 	}
 }
 
+func (k *keeper) signalProcess(pid int, sig syscall.Signal) {
+	k.noteRefusal(sig, processes.Signal(pid, sig))
+}
+
+// noteRefusal lets the guard log a signal that the kernel has refused. The guard finds a refused
+// SIGKILL by itself, and SIGCONT would only hide the signal that it accompanies.
+func (k *keeper) noteRefusal(sig syscall.Signal, err error) {
+	if err == nil || sig == syscall.SIGKILL || sig == syscall.SIGCONT {
+		return
+	}
+	k.status.Refusals++
+	k.status.RefusedSignal = int32(sig)
+	k.status.Refusal = newLogText(err.Error())
+}
+
 func (k *keeper) signalGroupAndOthers(toGroup, toOthers syscall.Signal) {
 	for _, pid := range k.signalGroup(toGroup) {
-		_ = processes.Signal(pid, toOthers)
+		k.signalProcess(pid, toOthers)
 	}
 }
 
@@ -83,7 +98,7 @@ func (k *keeper) signalGroupAndOthers(toGroup, toOthers syscall.Signal) {
 func (k *keeper) killAll() {
 	if !k.status.Exited {
 		first := int(k.status.PID)
-		processes.SignalGroup(first, []int{first}, syscall.SIGKILL)
+		_ = processes.SignalGroup(first, []int{first}, syscall.SIGKILL)
 	}
 	k.bystander.end()
 	k.signalGroupAndOthers(syscall.SIGKILL, syscall.SIGKILL)
@@ -103,7 +118,7 @@ func (k *keeper) signalGroup(sig syscall.Signal) (others []int) {
 	groupHasProcesses := !k.status.Exited || len(others) < len(all)
 	// The kernel may give the number of an empty group to another process. Without /proc, the list proves nothing.
 	if groupHasProcesses || !processes.Visible() {
-		processes.SignalGroup(group, all, sig)
+		k.noteRefusal(sig, processes.SignalGroup(group, all, sig))
 	}
 	return others
 }
@@ -125,7 +140,7 @@ func (k *keeper) signalRest() {
 		}
 	}
 	for _, pid := range k.withoutTERM {
-		_ = processes.Signal(pid, syscall.SIGTERM)
+		k.signalProcess(pid, syscall.SIGTERM)
 	}
 	k.withoutTERM = nil
 }
@@ -142,7 +157,7 @@ func (k *keeper) signalOrphans() time.Duration {
 	k.withoutTERM = slices.DeleteFunc(k.withoutTERM, func(pid int) bool {
 		group := processes.GroupOf(pid) // negative after an exit
 		if orphaned[group] && group >= 0 {
-			_ = processes.Signal(pid, syscall.SIGTERM)
+			k.signalProcess(pid, syscall.SIGTERM)
 		}
 		return group < 0 || orphaned[group]
 	})

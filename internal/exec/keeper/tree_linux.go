@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"syscall"
@@ -135,6 +136,10 @@ func (t *tree) update(s status) {
 	}
 	if s.Received != before.Received {
 		t.keeperSignalled(syscall.Signal(s.LastReceived))
+	}
+	if s.Refusals != before.Refusals {
+		t.command.log.Error(errors.New(s.Refusal.String()), "the kernel has refused a signal to the command",
+			"signal", syscall.Signal(s.RefusedSignal).String())
 	}
 }
 

@@ -26,8 +26,7 @@ func RunCommand(ctx context.Context, argv, env []string, stdout, stderr io.Write
 	cmd.WaitDelay = outputTimeout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error {
-		processes.SignalGroup(cmd.Process.Pid, processes.All(), syscall.SIGKILL)
-		return nil
+		return processes.SignalGroup(cmd.Process.Pid, processes.All(), syscall.SIGKILL)
 	}
 	err = cmd.Run()
 	if ctx.Err() != nil {

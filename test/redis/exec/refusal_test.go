@@ -26,14 +26,16 @@ func belowSudo() []string {
 	return wrapper
 }
 
-// confined returns a wrapper for a program whose kill(2) fails with EACCES, as under AppArmor. It
-// loads a seccomp filter of four instructions: read the call's number, compare it, refuse, allow.
+// confined returns a wrapper for a program whose kill(2) fails with EACCES, as under AppArmor. Like
+// AppArmor, it allows signal 0. Its seccomp filter has six instructions: read the call's number,
+// compare it, read the signal, compare it, refuse, allow.
 func confined() []string {
 	GinkgoHelper()
 	needOtherUser()
 	script := fmt.Sprintf(`import ctypes, os, struct, sys
-code = ctypes.create_string_buffer(struct.pack("HBBI" * 4, 32,0,0,0, 21,0,1,%d, 6,0,0,0x50000|%d, 6,0,0,0x7fff0000))
-assert ctypes.CDLL(None).prctl(%d, 2, struct.pack("HP", 4, ctypes.addressof(code))) == 0
+code = ctypes.create_string_buffer(struct.pack("HBBI" * 6,
+    32,0,0,0, 21,0,3,%d, 32,0,0,24, 21,1,0,0, 6,0,0,0x50000|%d, 6,0,0,0x7fff0000))
+assert ctypes.CDLL(None).prctl(%d, 2, struct.pack("HP", 6, ctypes.addressof(code))) == 0
 os.execvp(sys.argv[1], sys.argv[1:])`, syscall.SYS_KILL, syscall.EACCES, syscall.PR_SET_SECCOMP)
 	need.Command(GinkgoTB(), "a seccomp filter", "python3", "-c", script, "true")
 	return []string{"python3", "-c", script}
@@ -77,6 +79,19 @@ var _ = Describe("A container whose first process may not kill the command", fun
 		next.expectAfter(ctx, old)
 		old.expectExitCode(ctx, 137)
 	}, SpecTimeout(behaviour.Timeout))
+
+	DescribeTable("warns early under a security profile, and logs a refused SIGTERM", func(ctx SpecContext, to string) {
+		s := sidecar("only", nodes(1), "--require-command", "--grace-period=5m")
+		c := newLockDir().startIn(asFirstProcess(confined()), "app", sleeps, append(follow(s), "--signal-to="+to)...)
+		c.expectReady(ctx)
+		Eventually(c.Output).WithContext(ctx).Should(MatchRegexp(`"error".*may not signal.*AppArmor`))
+		Expect(syscall.Kill(exectest.ChildrenOf(c.PID())[0], syscall.SIGTERM)).To(Succeed())
+		Eventually(c.Output).WithContext(ctx).Should(MatchRegexp(`"error".*refused a signal.*AppArmor.*terminated`))
+		Expect(c.running()).To(BeTrue())
+	},
+		Entry("to the process", "process", SpecTimeout(behaviour.Timeout)),
+		Entry("to the group", "group", SpecTimeout(behaviour.Timeout)),
+	)
 
 	DescribeTable("ends when the keeper is killed", func(ctx SpecContext, ownProc bool) {
 		wrapper := asFirstProcess(belowSudo())
