@@ -25,6 +25,14 @@ const podVariable = "KUBERNETES_SERVICE_HOST"
 
 func leadsContainer() bool { return os.Getpid() == 1 }
 
+func inPod() bool { return os.Getenv(podVariable) != "" }
+
+// runsContainersCommand reports whether the container ends with this program. With
+// shareProcessNamespace, the program that the webhook adds is not the first process.
+func (o *Options) runsContainersCommand() bool {
+	return leadsContainer() || (inPod() && o.Sidecar != "")
+}
+
 // Follow runs the command while the sidecar is active.
 func (o *Options) Follow(ctx context.Context, p Process) error {
 	return o.Run(ctx, p, func(log logr.Logger) (guard.Leadership, func(), error) {
@@ -62,8 +70,11 @@ func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 }
 
 func (o *Options) runGuard(
-	ctx context.Context, command guard.Command, open Opener, log logr.Logger, stderr *logging.Writer,
+	ctx context.Context, command *keeper.Command, open Opener, log logr.Logger, stderr *logging.Writer,
 ) error {
+	// Ask before SIGHUP is caught: a terminal that has closed looks like none.
+	onTerminal := command.HasTerminal() && !o.runsContainersCommand()
+
 	ctx = context.WithoutCancel(ctx) // the guard handles signals itself
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, keeper.ForwardedSignals()...)
@@ -83,7 +94,7 @@ func (o *Options) runGuard(
 
 	code, err := guard.Run(ctx, guard.Config{
 		Settings: guard.Settings{
-			StopSignal: o.stopSignal, Init: leadsContainer(), InPod: os.Getenv(podVariable) != "",
+			StopSignal: o.stopSignal, Init: leadsContainer(), InPod: inPod(), OnTerminal: onTerminal,
 			Wait: o.wait, ExitOnLoss: o.onLoss == onLossExit, Log: log,
 		},
 		Leadership: leadership, Command: command, Signals: signals, Clock: boottime.Now, Alarm: alarm,

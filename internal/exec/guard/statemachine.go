@@ -31,6 +31,8 @@ type Settings struct {
 	// InPod says that a signal to exit comes from the kubelet. A scheduled run that it interrupts has
 	// not succeeded, whatever the command's exit code.
 	InPod bool
+	// OnTerminal says that a person has started the guard, so SIGHUP means that the terminal has closed.
+	OnTerminal bool
 	// Wait is how long to wait for the lease, at the start and after each loss. With 0, the guard
 	// gives up as soon as it knows that the lease is not available. A negative time has no limit.
 	Wait time.Duration

@@ -110,6 +110,9 @@ func (c *Command) startKeeper(t *tree, env []string, contact guard.Contact) erro
 	return err
 }
 
+// HasTerminal reports whether the program has a controlling terminal.
+func (c *Command) HasTerminal() bool { return c.job.terminal.exists() }
+
 // PassOnInterrupt ends the program with SIGINT if Ctrl-C has caused its exit code. Call it last.
 func (c *Command) PassOnInterrupt(code int) {
 	if code == codeOfSIGINT {

@@ -94,7 +94,7 @@ var _ = Describe("A command after a planned end", func() {
 })
 
 var _ = Describe("With a hand-written drain hook, the image's own stop signal", func() {
-	inPod := []string{"env", "KUBERNETES_SERVICE_HOST=127.0.0.1"}
+	inPod := []string{"env", podVariable}
 
 	DescribeTable("ends podlease exec together with its command", func(ctx SpecContext, hookFirst bool, want []string) {
 		s := sidecar("only", nodes(1), "--grace-period=1h")

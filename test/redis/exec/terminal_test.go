@@ -61,6 +61,14 @@ func openPTY() (master, slave *os.File) {
 // terminal opens a terminal, types a line, and waits until the job runs.
 func (d lockDir) terminal(ctx context.Context, line, job string, flags ...string) *terminal {
 	GinkgoHelper()
+	t := d.typeInTerminal(ctx, line, job, flags...)
+	t.job.expectReady(ctx)
+	return t
+}
+
+// typeInTerminal opens a terminal, and types a line.
+func (d lockDir) typeInTerminal(ctx context.Context, line, job string, flags ...string) *terminal {
+	GinkgoHelper()
 	master, slave := openPTY()
 	defer slave.Close()
 	t := &terminal{
@@ -78,7 +86,6 @@ func (d lockDir) terminal(ctx context.Context, line, job string, flags ...string
 	DeferCleanup(t.close)
 	t.expect(ctx, "prompt> ")
 	t.press(line + "\n")
-	t.job.expectReady(ctx)
 	return t
 }
 
