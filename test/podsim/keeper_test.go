@@ -61,7 +61,8 @@ func (k *keeper) step(e stopping.Event) {
 	}
 	if c := k.command; c != nil && !c.main && !k.status.exited {
 		k.status.exited, k.status.result.Code, k.status.result.Signalled = true, c.code, c.code > 128
-		e.Exited, e.Signalled = true, c.code > 128
+		e.Exited = true
+		e.KilledBy = syscall.Signal(max(c.code-128, 0))
 	}
 	if k.status.started && !k.command.lives() {
 		k.finish()
@@ -97,6 +98,7 @@ func (k *keeper) do(e stopping.Effect) {
 	case stopping.Report:
 		k.then(func() { k.spawn(func() { k.reporter.Lives(k.alive) }) })
 	case stopping.SuspendAll, stopping.ContinueAll, stopping.LowerPriority: // no scene has a terminal, or a CPU limit
+	case stopping.NameFilters: // a container's command waits for no filter
 	}
 }
 

@@ -59,8 +59,9 @@ func (o *Options) Run(ctx context.Context, p Process, open Opener) error {
 		logging.Warn(log, "warning", "about", o.command[0]+" passes signals on, so the app gets each one twice, "+
 			"and a second SIGTERM may cut its clean-up short: add --signal-to=process")
 	}
-	group := o.signalsGroup()
-	command, err := keeper.NewCommand(o.command, p.Env, keeper.Signals{Stop: o.stopSignal, ToGroup: group}, log)
+	// The end of a container would kill the filters without podlease too.
+	signals := keeper.Signals{Stop: o.stopSignal, ToGroup: o.signalsGroup(), AfterFilters: !o.runsContainersCommand()}
+	command, err := keeper.NewCommand(o.command, p.Env, signals, log)
 	if err != nil {
 		return exit.Code(report(err))
 	}

@@ -40,6 +40,8 @@ type Result struct {
 	Code        int  // its exit code, or 128 + n if signal n killed it
 	Signalled   bool // a signal has killed it
 	Interrupted bool // it still ran when the keeper ended the term
+	// AwaitsFilters says that the other processes have not got SIGTERM yet: see stopping.FilterWait.
+	AwaitsFilters bool
 }
 
 // ErrTooLate means that the command has not started, because the term may have ended.

@@ -297,6 +297,7 @@ type fakeCommand struct {
 	env         []string
 	endsOnTERM  bool // ends on SIGTERM
 	unkillable  bool
+	filterUntil time.Duration // a filter runs until then, unless it is killed
 	refused     chan error
 	main, gone  chan struct{}
 	code        int
@@ -313,6 +314,7 @@ type signal struct {
 func (f *fakeCommand) keep(first stopping.Order) {
 	stateMachine := stopping.New(stopping.Settings{Stop: f.stopSignal})
 	for e := (stopping.Event{Orders: []stopping.Order{first}}); ; {
+		e.FiltersRun = f.now() < f.filterUntil
 		for _, effect := range stateMachine.Step(f.now(), e) {
 			switch {
 			case effect.Kind == stopping.Signal:
@@ -369,7 +371,9 @@ func (f *fakeCommand) Kill() bool {
 }
 
 func (f *fakeCommand) Result() (guard.Result, error) {
-	return guard.Result{Code: f.code, Signalled: f.code > 128, Interrupted: f.interrupted}, nil
+	return guard.Result{
+		Code: f.code, Signalled: f.code > 128, Interrupted: f.interrupted, AwaitsFilters: f.now() < f.filterUntil,
+	}, nil
 }
 
 // endMain makes the command's own process exit.
@@ -377,7 +381,7 @@ func (f *fakeCommand) endMain(code int) {
 	if !closed(f.main) {
 		f.code = code
 		close(f.main)
-		f.tell(stopping.Event{Exited: true})
+		f.tell(stopping.Event{Exited: true, KilledBy: syscall.Signal(max(code-128, 0))})
 	}
 }
 

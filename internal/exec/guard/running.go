@@ -13,7 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/lease/term"
 )
 
-// orphanGrace is how long processes that outlive the command have to exit by themselves, at least.
+// orphanGrace is how long processes that outlive the command have to exit after SIGTERM, at least.
 // The candidate keeps the lease in the meantime.
 const orphanGrace = 2 * time.Second
 
@@ -31,6 +31,7 @@ type command struct {
 	interrupted bool          // it has ended while the command's own process ran
 	asked       bool          // exitRequests.asked at the last step
 	orphansBy   time.Duration // when the other processes get SIGKILL; 0 while that process runs
+	filtersRun  bool          // orphansBy includes the keeper's wait for filters
 	killed      bool
 
 	// These are only for cause.go.
@@ -92,6 +93,9 @@ func (m *StateMachine) stepRunning(e Event) {
 	if m.now >= c.permit.Ends {
 		why := m.causeOfSilence()
 		m.endTerm(why, why.Text())
+	}
+	if c.filtersRun && (c.over || c.asked) { // the keeper ends its wait, and sends SIGTERM now
+		c.orphansBy = min(c.orphansBy, m.now+orphanGrace)
 	}
 
 	m.order(stopping.NoAction, 0)
@@ -241,6 +245,10 @@ func (m *StateMachine) commandExited(result Result) {
 	toldToStop := c.over || c.asked || result.Interrupted
 	if result.Signalled && toldToStop {
 		grace = max(grace, c.grace)
+	}
+	c.filtersRun = result.AwaitsFilters && !toldToStop
+	if c.filtersRun {
+		grace += stopping.FilterWait
 	}
 	c.orphansBy = m.now + grace
 }

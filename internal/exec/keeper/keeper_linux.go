@@ -109,6 +109,9 @@ func (k *keeper) run(l launch) error {
 
 		// The guard has sent the first order before it started the keeper.
 		k.event.Orders, k.event.GuardDied = k.guard.arrived()
+		if k.AfterFilters && (k.event.Exited || stateMachine.AwaitsFilters()) {
+			k.event.FiltersRun = k.filtersRun()
+		}
 		event := k.event
 		k.event = stopping.Event{}
 		for _, e := range stateMachine.Step(boottime.Now(), event) {
@@ -116,6 +119,7 @@ func (k *keeper) run(l launch) error {
 				return err
 			}
 		}
+		k.status.AwaitsFilters = stateMachine.AwaitsFilters()
 
 		orphansAt := k.signalOrphans()
 		alarm.Set(min(stateMachine.Wake(), orphansAt))
@@ -146,6 +150,8 @@ func (k *keeper) do(e stopping.Effect, l launch) error {
 		k.passOn(e.Signal)
 	case stopping.SignalRest:
 		k.signalRest()
+	case stopping.NameFilters:
+		k.nameFilters()
 	case stopping.SuspendAll:
 		k.suspended = true
 		k.signalGroupAndOthers(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
@@ -217,7 +223,9 @@ func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
 		k.status.Code = exitCode(state)
 		k.status.Signalled = state.Signaled()
 		k.event.Exited = true
-		k.event.Signalled = state.Signaled()
+		if state.Signaled() {
+			k.event.KilledBy = state.Signal()
+		}
 	case !k.suspended:
 		k.status.Stops++
 		k.status.StopSignal = int32(state.StopSignal())

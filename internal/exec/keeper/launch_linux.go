@@ -38,8 +38,8 @@ type launch struct {
 
 // start starts the keeper, and returns its PID.
 func (l launch) start() (int, error) {
-	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %d %t %d %t %d",
-		launchVariable, l.link, l.lifeline, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start))
+	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %d %t %d %t %d %t", launchVariable,
+		l.link, l.lifeline, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start, l.signals.AfterFilters))
 	packed := packWords(append([]string{l.reporter.Control, l.reporter.Program, l.path}, l.argv...))
 	for i, part := range slices.Collect(slices.Chunk(packed, partSize)) {
 		env = append(env, partVariable(i)+"="+string(part))
@@ -77,7 +77,7 @@ func unpackWords(packed string) (words []string) {
 // inheritedLaunch returns false unless this process is a keeper.
 func inheritedLaunch() (l launch, ok bool) {
 	_, err := fmt.Sscan(os.Getenv(launchVariable),
-		&l.link, &l.lifeline, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start)
+		&l.link, &l.lifeline, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start, &l.signals.AfterFilters)
 	if err != nil {
 		return launch{}, false
 	}

@@ -34,6 +34,10 @@ type status struct {
 	LastReceived int32
 	Gone         bool // all processes have exited
 
+	AwaitsFilters bool // see stopping.FilterWait
+	FiltersCut    bool // that wait has ended before the filters in FilterNames
+	FilterNames   logText
+
 	Refusals      uint32 // how many signals the kernel has refused; the next two fields describe the last one
 	RefusedSignal int32
 	Refusal       logText

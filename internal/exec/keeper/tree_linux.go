@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/base/processes"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/exec/guard"
@@ -66,7 +67,9 @@ func (t *tree) Result() (guard.Result, error) {
 	case !s.Exited:
 		return guard.Result{Code: exit.Signalled + int(syscall.SIGKILL), Interrupted: s.Interrupted}, nil
 	}
-	return guard.Result{Code: int(s.Code), Signalled: s.Signalled, Interrupted: s.Interrupted}, nil
+	return guard.Result{
+		Code: int(s.Code), Signalled: s.Signalled, Interrupted: s.Interrupted, AwaitsFilters: s.AwaitsFilters,
+	}, nil
 }
 
 // Order implements guard.ProcessTree.
@@ -136,6 +139,10 @@ func (t *tree) update(s status) {
 	}
 	if s.Received != before.Received {
 		t.keeperSignalled(syscall.Signal(s.LastReceived))
+	}
+	if s.FiltersCut && !before.FiltersCut {
+		logging.Warn(t.command.log, "stopping processes that outlive the command, so their output may be incomplete: "+
+			"let the command wait for them", "processes", s.FilterNames.String())
 	}
 	if s.Refusals != before.Refusals {
 		t.command.log.Error(errors.New(s.Refusal.String()), "the kernel has refused a signal to the command",

@@ -17,6 +17,10 @@ const (
 	// KillInterval is the time between two SIGKILLs. They repeat until no process is left, because a
 	// new process may miss one.
 	KillInterval = 25 * time.Millisecond
+	// FilterWait is how long filters may finish after an exit that nobody has asked for. A filter is
+	// any other process of the command that is not a daemon. bash does not wait for the gzip in
+	// "tee >(gzip >file)", so SIGTERM at once would cut that file.
+	FilterWait = time.Second
 	// guardSilence is how long the guard may send no order before the keeper reports in its place. The
 	// guard sends one at least each second.
 	guardSilence = 1500 * time.Millisecond
@@ -51,8 +55,11 @@ type Order struct {
 type Event struct {
 	Orders    []Order
 	GuardDied bool
-	// Exited says that the command's own process has exited, and Signalled that a signal has killed it.
-	Exited, Signalled bool
+	// Exited says that the command's own process has exited. KilledBy is the signal that has killed it, or 0.
+	Exited   bool
+	KilledBy syscall.Signal
+	// FiltersRun says that a filter runs now. It counts with Exited, and while AwaitsFilters is true.
+	FiltersRun bool
 }
 
 // EffectKind says what the keeper has to do.
@@ -70,6 +77,7 @@ const (
 	KillAll                         // send SIGKILL to all processes
 	Report                          // tell the sidecar that a process lives
 	LowerPriority                   // let the keeper run before the command, so that SIGKILL is in time
+	NameFilters                     // warn of the filters that have not finished
 )
 
 // Effect is one thing to do.
@@ -116,10 +124,12 @@ type StateMachine struct {
 	lowered        bool // the keeper has lowered the command's priority
 	stop           stopSignal
 	askedByKubelet bool // the last Order.Asked
+	exitRequested  bool // the command has been asked to exit, by any signal
 	waiting        []waitingSignal
 
 	exited        bool          // the command's own process has exited
 	signalRestAt  time.Duration // when the other processes get SIGTERM after that exit
+	filtersUntil  time.Duration // the end of FilterWait; 0 unless that SIGTERM waits for filters
 	restSignalled bool
 	reportAt      time.Duration
 }
@@ -169,6 +179,7 @@ func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 		m.follow(o)
 	}
 
+	m.awaitFilters(e) // not earlier: the search for their names must not delay SIGKILL
 	m.askToExit()
 	if justEnded || e.Exited {
 		m.emit(ContinueAll) // a stopped process cannot handle a signal
@@ -182,6 +193,7 @@ func (m *StateMachine) record(e Event) {
 		m.reportAt = m.now + guardSilence
 		m.reschedule(o.Schedule)
 		m.askedByKubelet = o.Asked
+		m.exitRequested = m.exitRequested || o.Action == PassExit
 	}
 	if e.GuardDied {
 		m.schedule = term.Schedule{}
@@ -191,10 +203,34 @@ func (m *StateMachine) record(e Event) {
 		m.signalRestAt = m.now
 		m.restSignalled = false
 	}
-	if e.Signalled { // a supervisor may be about to signal the other processes too
+	if e.KilledBy != 0 { // a supervisor may be about to signal the other processes too
 		m.signalRestAt += m.SignalDelay
 	}
+	switch e.KilledBy {
+	case syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM: // Ctrl-C does not pass through the guard
+		m.exitRequested = true
+	default:
+	}
 }
+
+// awaitFilters begins and ends the FilterWait.
+func (m *StateMachine) awaitFilters(e Event) {
+	mustStop := m.ended || m.exitRequested
+	if e.Exited && !mustStop {
+		m.filtersUntil = m.now + FilterWait
+	}
+	switch {
+	case !m.AwaitsFilters():
+	case !e.FiltersRun:
+		m.filtersUntil = 0
+	case mustStop, m.now >= m.filtersUntil:
+		m.filtersUntil = 0
+		m.emit(NameFilters)
+	}
+}
+
+// AwaitsFilters reports whether the FilterWait is running.
+func (m *StateMachine) AwaitsFilters() bool { return m.filtersUntil != 0 }
 
 // reschedule takes a new schedule. After the keeper has ended the term, only a guard that knows of
 // that end may give the command more time.
@@ -284,7 +320,7 @@ func (m *StateMachine) sendDue() {
 		}
 	}
 	killIsNear := m.ended && m.now >= m.schedule.SignalAll
-	restMustExit := m.exited || killIsNear
+	restMustExit := (m.exited && !m.AwaitsFilters()) || killIsNear
 	if restMustExit && !m.restSignalled && m.now >= m.signalRestAt {
 		m.restSignalled = true
 		m.emit(SignalRest)
@@ -302,6 +338,9 @@ func (m *StateMachine) Wake() time.Duration {
 		if at > m.now {
 			next = min(next, at)
 		}
+	}
+	if m.AwaitsFilters() { // no event shows that a process has become a daemon
+		next = min(next, m.filtersUntil, m.now+KillInterval)
 	}
 	if len(m.waiting) > 0 {
 		next = min(next, m.dueAt(m.waiting[0]))
