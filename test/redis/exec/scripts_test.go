@@ -175,3 +175,12 @@ var _ = Describe("A wrong password", func() {
 		Eventually(c.Output).WithContext(ctx).Should(MatchRegexp("keeps waiting.*password is wrong"))
 	}, SpecTimeout(behaviour.Timeout))
 })
+
+var _ = It("The docs' daily run ID differs on each day when summer time begins", func(ctx SpecContext) {
+	date := strings.ReplaceAll(inDocs("reference/exec.md", "For a daily run[^`]*`(date [^`]*)`"), `\%`, "%")
+	berlin := []string{"TZ=CET-1CEST,M3.5.0,M10.5.0/3"}
+	script := `for day in 28 29; do ` + date + ` -d "@$(date +%s -d "2027-03-$day 01:00")"; done`
+	_, ids, stderr, err := sidecartest.Program("sh").Run(ctx, berlin, "-c", script)
+	Expect(err).NotTo(HaveOccurred())
+	Expect(ids).To(Equal("2027-03-28\n2027-03-29\n"), stderr)
+}, SpecTimeout(behaviour.Timeout))
