@@ -157,6 +157,9 @@ func TestAdoptReadsTheCommandFromTheRegistry(t *testing.T) {
 		"the platforms differ": {
 			platforms{"linux/amd64": manager, "linux/arm64": other}, "secret", "on arm64 than on amd64", 1,
 		},
+		"a GODEBUG that podlease exec rejects": {
+			platforms{"": {Cmd: []string{"/app"}, Env: []string{"GODEBUG=fips140=auto"}}}, "secret", "PODLEASE_APP_GODEBUG", 0,
+		},
 		"no platform fits": {platforms{"windows/amd64": manager}, "secret", "not built for Linux", 1},
 		"a wrong password": {platforms{"": manager}, "wrong", "`crane config -- " + host + "/operator`", 1},
 	} {

@@ -289,6 +289,7 @@ func (p *planner) runWebhookChecks() {
 
 	if result.Pod != nil {
 		p.warnAboutForwarderCPU(result.Pod)
+		p.warnAboutGODEBUG(result.Pod)
 	}
 }
 

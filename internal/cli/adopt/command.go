@@ -20,6 +20,7 @@ type ImageConfig struct {
 	Architecture    string
 	Entrypoint, Cmd []string
 	StopSignal      string
+	Env             []string
 }
 
 // ImageToRead returns the image whose configuration [Decide] needs, or an empty string. It also

@@ -117,7 +117,7 @@ func configOf(image registryv1.Image) (adopt.ImageConfig, error) {
 		return adopt.ImageConfig{}, err
 	}
 	return adopt.ImageConfig{
-		Architecture: file.Architecture,
-		Entrypoint:   file.Config.Entrypoint, Cmd: file.Config.Cmd, StopSignal: file.Config.StopSignal,
+		Architecture: file.Architecture, Env: file.Config.Env,
+		Entrypoint: file.Config.Entrypoint, Cmd: file.Config.Cmd, StopSignal: file.Config.StopSignal,
 	}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/keeper"
 	"github.com/podlease/podlease/internal/pod/probe"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // Opener returns the leadership that the command needs. The caller must call end.
@@ -113,5 +114,5 @@ func (o *Options) runGuard(
 func runningFor() (bool, time.Duration, error) { return keeper.RunningFor() }
 
 func runCheck(ctx context.Context, command []string, p Process) (code int, err error) {
-	return probe.RunCommand(ctx, command, p.Env, p.Stdout, p.Stderr)
+	return probe.RunCommand(ctx, command, variables.ForApp(p.Env), p.Stdout, p.Stderr)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
+	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // Main returns at once unless a Command has started this process as its keeper. Each program that
@@ -200,7 +201,7 @@ func (k *keeper) start(l launch) error {
 	}
 	guardGroup, _ := unix.Getpgid(os.Getppid())
 	pid, err := syscall.ForkExec(l.path, l.argv, &syscall.ProcAttr{
-		Env: l.env, Files: []uintptr{0, 1, 2},
+		Env: variables.ForApp(l.env), Files: []uintptr{0, 1, 2},
 		Sys: &syscall.SysProcAttr{
 			Setpgid: true, Pdeathsig: syscall.SIGKILL,
 			Foreground: l.foreground && standardInput.foreground() == guardGroup,
