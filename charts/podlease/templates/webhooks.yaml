@@ -122,6 +122,7 @@ webhooks:
   - name: has-a-key
     expression: >-
       [object, oldObject].exists(o, o != null &&
-      [o.metadata, has(o.spec.jobTemplate) ? o.spec.jobTemplate.spec.template.?metadata.orValue({}) : o.spec.template.?metadata.orValue({})].exists(m,
+      [o.metadata, o.spec.?jobTemplate.?metadata.orValue({}),
+      has(o.spec.jobTemplate) ? o.spec.jobTemplate.spec.template.?metadata.orValue({}) : o.spec.template.?metadata.orValue({})].exists(m,
       m.?annotations.orValue({}).exists(k, k.startsWith('podlease.io/')) ||
       m.?labels.orValue({}).exists(k, k.startsWith('podlease.io/'))))

@@ -23,8 +23,11 @@ type Cluster struct {
 	Installed *podsettings.Installation
 	// Write is the request that the webhook checks.
 	Write Write
+	// LockPods have the metadata of the unfinished Pods of a CronJob's lock. The webhook reads them in
+	// place of Workloads, which it may not list.
+	LockPods []corev1.Pod
 
-	// The webhook reads only Services, if [Workload.NeedsServices], and claims.
+	// Of these, the webhook reads only Services, if [Workload.NeedsServices], and claims.
 	Services    []*corev1.Service
 	Claims      []*corev1.PersistentVolumeClaim
 	Policies    []*networkingv1.NetworkPolicy
@@ -32,6 +35,7 @@ type Cluster struct {
 	Quotas      []*corev1.ResourceQuota
 	Autoscalers []*autoscalingv2.HorizontalPodAutoscaler
 	Monitors    []*Monitor
+	Workloads   []Workload
 }
 
 // ClusterOf sorts objects by their kind, and omits those that no check reads.
@@ -52,6 +56,10 @@ func ClusterOf(objects []metav1.Object) (c Cluster) {
 			c.Quotas = append(c.Quotas, o)
 		case *autoscalingv2.HorizontalPodAutoscaler:
 			c.Autoscalers = append(c.Autoscalers, o)
+		default:
+			if w, ok := AsWorkload(o); ok {
+				c.Workloads = append(c.Workloads, w)
+			}
 		}
 	}
 	return c

@@ -146,14 +146,13 @@ func (w Workload) removed(c Cluster) []podplan.Finding {
 	}
 	const removes = "this update removes podlease, so "
 	target := w.Target() + " --namespace " + w.Namespace
-	oldPods := max(stored.Replicas, stored.pods)
 	switch {
 	case w.DaemonSet != nil:
 		return found("to bring podlease back, run kubectl rollout undo "+target, removes+"the app works on each machine")
 	case w.Replicas > 1:
 		return found("if only one may work, run kubectl scale "+target+" --replicas=1",
 			removes+"all %d Pods work at once", w.Replicas)
-	case oldPods > 0 && !w.KeepsPodsApart(), oldPods > 1 && w.Parallel():
+	case w.startsBeside(stored):
 		return found("to end that, run kubectl scale "+target+" --replicas=0, and scale to 1 when all Pods have ended",
 			removes+"the new Pod works beside the active one until that has ended")
 	}

@@ -30,6 +30,12 @@ func (w Workload) KeepsPodsApart() bool {
 	return w.Recreates() || (w.Deployment == nil && !w.Several())
 }
 
+// startsBeside reports whether an update can start a new Pod before all Pods of the stored workload have ended.
+func (w Workload) startsBeside(stored Workload) bool {
+	oldPods := max(stored.Replicas, stored.pods)
+	return (oldPods > 0 && !w.KeepsPodsApart()) || (oldPods > 1 && w.Parallel())
+}
+
 // Overlaps reports whether a rollout starts a new Pod while an old one serves.
 func (w Workload) Overlaps() bool {
 	if w.KeepsPodsApart() {

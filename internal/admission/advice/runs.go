@@ -2,6 +2,7 @@ package advice
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -45,6 +46,32 @@ func (w Workload) runHints(Cluster) []podplan.Finding {
 	}
 	return found("remove that setting, or let an interrupted command exit with another code",
 		"with %s, an evicted run is lost if its command exits with code 0", setting)
+}
+
+// sharedRuns says what a chosen lock means for scheduled runs. No check can know whether the other
+// CronJobs of that lock do the same work.
+func (w Workload) sharedRuns(Cluster) []podplan.Finding {
+	if w.CronJob == nil || w.Pod.Annotations[annotations.RunID] == "" || w.Lock() == w.ID() {
+		return nil
+	}
+	return found(
+		fmt.Sprintf("keep that for copies of one job, but give different jobs the mode %q", annotations.ModeWorker),
+		"if CronJobs of lock %s start at the same time, one does its work, and the others skip theirs and succeed", w.Lock())
+}
+
+// initContainersOfJob finds the ordinary init containers, which Jobs often use for steps of their work.
+func (w Workload) initContainersOfJob(Cluster) (out []podplan.Finding) {
+	if !w.Batch() || !w.Exec {
+		return nil
+	}
+	for _, c := range w.Pod.Spec.InitContainers {
+		doesNoWork := podview.IsNativeSidecar(&c) || podview.IsAdded(c) || slices.Contains(proxies, c.Name)
+		if !doesNoWork {
+			out = append(out, found("if it does part of the work, move that into the command",
+				"init container %s runs without the lease, even in a Pod that waits or skips the run", c.Name)...)
+		}
+	}
+	return out
 }
 
 // checkRun refuses a Job with several Pods that all have the same run ID, because only one of them

@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
@@ -89,13 +88,9 @@ func (c *Cluster) find(
 	}
 	workloads, _ := c.Workloads(ctx, namespace) // those that the user may list
 	idle := slices.DeleteFunc(workloads, func(w advice.Workload) bool {
-		return !w.WantsSidecar() || !isOneOf(name, w.Namespace, lockOf(w), w.ID())
+		return !w.WantsSidecar() || !isOneOf(name, w.Namespace, w.Lock(), w.ID())
 	})
 	return nil, &NotFoundError{Name: name, Place: place(namespace), Near: near(candidates, name), Idle: idle}
-}
-
-func lockOf(w advice.Workload) string {
-	return cmp.Or(w.Template.Annotations[annotations.Lock], w.ID())
 }
 
 // isOneOf reports whether a name, with or without the namespace, is among the full names.

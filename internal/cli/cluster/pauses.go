@@ -112,7 +112,7 @@ func (c *Cluster) FindPauses(ctx context.Context, scope Scope, missing *NotFound
 	return found, err
 }
 
-func (p Pause) appliesTo(w advice.Workload) bool { return p == Pause{w.Namespace, lockOf(w)} }
+func (p Pause) appliesTo(w advice.Workload) bool { return p == Pause{w.Namespace, w.Lock()} }
 
 // WithoutPods describes a pause that only its record shows.
 func (p Pause) WithoutPods() (found, remedy string) {

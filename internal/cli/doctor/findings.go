@@ -18,6 +18,7 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 	}
 	facts.Minor = e.Minor(ctx)
 	facts.Services = e.services
+	facts.Workloads = e.workloads
 	facts.Installed = e.installed.settings()
 
 	reported := map[string][]advice.Finding{} // by namespace

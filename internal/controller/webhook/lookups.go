@@ -5,9 +5,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/nodelist"
 )
 
 // Limits of the look-ups beside a workload. They only improve warnings, so they must cost little.
@@ -58,6 +61,21 @@ func (w *Workloads) pods(ctx context.Context, write advice.Write) (out []corev1.
 		var err error
 		if out, err = podsOf(ctx, w.Live, write.Written); err != nil {
 			w.Log.Error(err, "pods of a workload not checked", "namespace", write.Written.Namespace)
+		}
+	})
+	return out
+}
+
+// lockPods returns the Pods of a CronJob's lock, or nil if it cannot read them.
+func (w *Workloads) lockPods(ctx context.Context, workload advice.Workload) (out []corev1.Pod) {
+	if workload.CronJob == nil || !workload.WantsSidecar() || workload.Namespace == "" {
+		return nil
+	}
+	hash := nodelist.Labels(workload.Lock(), nodelist.List{})[annotations.LockHash]
+	w.lookUp(ctx, func(ctx context.Context) {
+		var err error
+		if out, err = podsBeside(ctx, w.Live, workload, labels.Set{annotations.LockHash: hash}.AsSelector()); err != nil {
+			w.Log.Error(err, "pods of a lock not checked", "namespace", workload.Namespace)
 		}
 	})
 	return out

@@ -67,11 +67,18 @@ func podsOf(ctx context.Context, live client.Reader, w advice.Workload) ([]corev
 	if err != nil || w.Selector == nil || w.Namespace == "" {
 		return nil, nil //nolint:nilerr // The API server refuses such a workload, with a better message.
 	}
+	return podsBeside(ctx, live, w, selector)
+}
+
+// podsBeside returns the metadata of those unfinished Pods in a workload's namespace that match a selector.
+func podsBeside(
+	ctx context.Context, live client.Reader, w advice.Workload, selector labels.Selector,
+) ([]corev1.Pod, error) {
 	unfinished := fields.AndSelectors(
 		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodSucceeded)),
 		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodFailed)))
 	list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}}
-	err = live.List(ctx, list, client.InNamespace(w.Namespace), client.Limit(mostPods),
+	err := live.List(ctx, list, client.InNamespace(w.Namespace), client.Limit(mostPods),
 		client.MatchingLabelsSelector{Selector: selector}, client.MatchingFieldsSelector{Selector: unfinished})
 	if err != nil {
 		return nil, fmt.Errorf("list the Pods of %s %s/%s: %w", w.Kind, w.Namespace, w.Name, err)

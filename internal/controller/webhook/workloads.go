@@ -27,7 +27,7 @@ type Workloads struct {
 	Settings  injection.Settings
 	Quorums   Quorums
 	Conflicts Conflicts
-	// Live reads the Services and claims beside a workload.
+	// Live reads the Services, claims and Pods beside a workload.
 	Live client.Reader
 	Log  logr.Logger
 
@@ -96,7 +96,10 @@ func (w *Workloads) review(ctx context.Context, write advice.Write) advice.Resul
 	if err != nil { // accept the workload, because the webhook for Pods checks the quorum again
 		w.Log.Error(err, "quorum of a workload not checked", "namespace", workload.Namespace, "name", workload.Name)
 	}
-	beside := advice.Cluster{Write: write, Services: w.services(ctx, workload), Claims: w.claims(ctx, workload)}
+	beside := advice.Cluster{
+		Write: write, LockPods: w.lockPods(ctx, workload),
+		Services: w.services(ctx, workload), Claims: w.claims(ctx, workload),
+	}
 	return advice.Check(workload, settings, beside, advice.Apply|advice.FirstApply)
 }
 

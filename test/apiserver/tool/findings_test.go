@@ -96,6 +96,20 @@ var _ = Describe("The findings of podlease doctor", func() {
 		Expect(found).To(ConsistOf(HaveField("Found", HavePrefix("Deployment closed-port/web: "))))
 	}, SpecTimeout(timeout))
 
+	DescribeTable("have a CronJob with the name of a workload under podlease", func(ctx SpecContext, resource string) {
+		ns := newNamespace(ctx, "same-name-"+resource)
+		createObject(ctx, ns, batch, "cronjobs", `{schedule: "@daily", jobTemplate: {spec: {template: {`+
+			`metadata: {annotations: {podlease.io/mode: cron}}, spec: {restartPolicy: Never, containers: [`+app+`]}}}}}`)
+		neverRuns := ContainElement(says("warning", "web never does its work", "podlease.io/lock", "run-never-starts"))
+		Expect(examine(ctx, ns).Set).NotTo(neverRuns)
+		createObject(ctx, ns, apps, resource, workload("podlease.io/mode: worker", ""))
+		Expect(examine(ctx, ns).Set).To(neverRuns)
+	},
+		Entry("a Deployment", "deployments", SpecTimeout(timeout)),
+		Entry("a StatefulSet", "statefulsets", SpecTimeout(timeout)),
+		Entry("a DaemonSet", "daemonsets", SpecTimeout(timeout)),
+	)
+
 	It("have the container that a LimitRange refuses, as a warning only while a Pod is missing", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "limit-range")
 		createObject(ctx, ns, apps, "statefulsets", workload(server, ""))

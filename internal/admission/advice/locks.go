@@ -1,0 +1,89 @@
+package advice
+
+import (
+	"cmp"
+	"slices"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// This file finds Pods that share a lock by mistake, and Pods that no longer share one.
+
+// Lock returns the lock of the workload's Pods. For the Job of a CronJob, ask that CronJob.
+func (w Workload) Lock() string { return cmp.Or(w.Template.Annotations[annotations.Lock], w.ID()) }
+
+// keepsLock reports whether a Pod of the workload holds its lock all the time.
+func (w Workload) keepsLock() bool { return !w.Batch() && w.Replicas > 0 }
+
+// ofSameLock returns the workloads that have w's lock. They may include w.
+func (w Workload) ofSameLock(c Cluster) (same []Workload) {
+	for _, other := range c.Workloads {
+		other.Namespace = cmp.Or(other.Namespace, w.Namespace) // a manifest may name none
+		if other.Lock() == w.Lock() && other.WantsSidecar() {
+			same = append(same, other)
+		}
+	}
+	return same
+}
+
+// lockNeverFree finds a CronJob whose lock another workload keeps. A default lock has no kind in its
+// name, so the same name is enough for that.
+func (w Workload) lockNeverFree(c Cluster) []podplan.Finding {
+	if w.CronJob == nil {
+		return nil
+	}
+	for _, other := range w.ofSameLock(c) {
+		if other.keepsLock() {
+			return w.waitsFor(other.Kind + " " + other.Name)
+		}
+	}
+	if i := slices.IndexFunc(c.LockPods, staysRunning); i >= 0 {
+		return w.waitsFor("the workload of Pod " + c.LockPods[i].Name)
+	}
+	return nil
+}
+
+// staysRunning reports whether a Pod belongs to a workload that never completes.
+func staysRunning(pod corev1.Pod) bool {
+	owner := podview.Owner(&pod)
+	ownedBy := func(kind string) bool { return owner != nil && podview.IsKind(owner, "apps", kind) }
+	return pod.DeletionTimestamp == nil && slices.ContainsFunc([]string{"ReplicaSet", "StatefulSet", "DaemonSet"}, ownedBy)
+}
+
+// blocksCronJobs is lockNeverFree for a caller that checks only the other workload.
+func (w Workload) blocksCronJobs(c Cluster) (out []podplan.Finding) {
+	for _, other := range w.ofSameLock(c) {
+		if w.keepsLock() && other.CronJob != nil {
+			out = append(out, other.waitsFor(w.Kind+" "+w.Name)...)
+		}
+	}
+	return out
+}
+
+func (w Workload) waitsFor(holder string) []podplan.Finding {
+	return found("give the CronJob its own "+annotations.Lock,
+		"CronJob %s never does its work, because %s has the same lock, and keeps it", w.Name, holder)
+}
+
+// lockChanged finds an update whose new Pods do not exclude the old ones.
+func (w Workload) lockChanged(c Cluster) []podplan.Finding {
+	stored := c.Write.Stored
+	if !stored.WantsSidecar() || stored.Lock() == w.Lock() {
+		return nil
+	}
+	overlaps := w.Replicas > 0 && w.startsBeside(stored)
+	if w.CronJob != nil {
+		overlaps = len(stored.jobs) > 0 && w.CronJob.ConcurrencyPolicy != batchv1.ForbidConcurrent
+	}
+	if !overlaps {
+		return nil
+	}
+	return found("end all old Pods first, or keep the old name",
+		"the lock changes from %s to %s, so a new Pod works beside the active one until that has ended",
+		stored.Lock(), w.Lock())
+}
