@@ -90,6 +90,7 @@ var catalogue = []row{
 	{podplan.HealthCheckLost, Rating{Mistake, all, general}, asks, Workload.loadBalancers},
 	{podplan.ReadinessIgnored, Rating{Note, all, general}, asks, nil},
 	{"capabilities-lost", Rating{Note, all, general}, asks, Workload.lostCapabilities},
+	{podplan.NoProgram, Rating{Mistake, all, general}, asks, Workload.variableAsProgram},              // adopt blocks
 	{"needs-process-one", Rating{Note, FirstApply | Doctor, general}, asks, Workload.needsProcessOne}, // adopt blocks
 	{podplan.StandbysUnused, Rating{Mistake, all, general}, asks, Workload.unusedStandbys},
 	{"canary-takes-all", Rating{Note, all, general}, asks, Workload.canary},

@@ -3,12 +3,9 @@ package advice
 import (
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
-	"github.com/podlease/podlease/internal/pod/annotations"
-	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // startsNext matches the words after which a program follows: those of a shell, and launchers.
@@ -29,11 +26,7 @@ func ProcessOne(command []string) string {
 
 // needsProcessOne is only a hint, because another program may have such a name.
 func (w Workload) needsProcessOne(Cluster) []podplan.Finding {
-	if !w.Exec || w.App == nil {
-		return nil
-	}
-	command := podsettings.AppCommand(w.App.Command, w.Pod.Annotations[annotations.Command])
-	program := ProcessOne(slices.Concat(command, w.App.Args))
+	program := ProcessOne(w.command())
 	if program == "" {
 		return nil
 	}

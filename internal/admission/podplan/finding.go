@@ -32,6 +32,7 @@ const (
 	HealthCheckLost  FindingKind = "load-balancer-health-check"
 	ClientPortClosed FindingKind = "client-port-closed"
 	PolicyOmitsPort  FindingKind = "policy-omits-port"
+	NoProgram        FindingKind = "command-names-no-program"
 )
 
 func (f Finding) String() string {

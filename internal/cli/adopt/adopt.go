@@ -273,6 +273,8 @@ func (p *planner) runWebhookChecks() {
 		case p.omits(f):
 		case f.Severity == advice.Refusal:
 			p.block("the webhook would refuse the workload: %v", f)
+		case f.Kind == podplan.NoProgram: // the steps would end the old app, and start none
+			p.block("%v", f)
 		default:
 			p.warn("%v", f)
 		}

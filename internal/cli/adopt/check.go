@@ -94,7 +94,8 @@ func (p *planner) checkCommand() {
 		}
 		return
 	case len(p.Image) == 0:
-		p.warnOrBlock("adopt cannot compare %s with the image %s: %v", annotations.Command, image, p.ImageError)
+		p.warnOrBlock("adopt cannot compare %s with the image %s (%v): to check without the registry, "+
+			"give the image's command in --command", annotations.Command, image, p.ImageError)
 	}
 
 	for _, config := range p.Image {
