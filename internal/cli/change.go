@@ -74,7 +74,7 @@ func (t *tool) changeCommand(c *cobra.Command, change changeFunc, groups ...flag
 				}
 			}
 
-			outside := cmp.Or(c.Annotations[withoutCluster], "run podlease-sidecar "+c.Name()+" beside the sidecar")
+			outside := cmp.Or(c.Annotations[withoutCluster], "run podlease-sidecar "+c.Name()+" on the sidecar's host")
 			k, err := connect(opt.Config, outside)
 			if err != nil {
 				return err

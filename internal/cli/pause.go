@@ -34,7 +34,7 @@ If other clusters or namespaces share the lock, pause it in each of them. With p
 pods/proxy, the command watches for a holder there.
 
 Exit codes:
-  0  no app works, unless the command warns or --timeout is 0s
+  0  all apps have stopped, unless the command warns or --timeout is 0s
   1  a Pod has not confirmed, a holder runs elsewhere, or another error; paused Pods stay paused
   2  wrong settings`
 

@@ -21,7 +21,8 @@ import (
 const about = `podlease: leader election for Pods over independent Redis nodes.
 
 In Kubernetes, the commands need only a kubeconfig. Outside Kubernetes, status, doctor and exec use
-the Redis nodes (--redis). To step down, pause or resume there, run podlease-sidecar beside the sidecar.
+the Redis nodes (--redis). To pause there, run "podlease-sidecar pause" on the sidecar's host.
+step-down and resume work in the same way.
 
 Exit codes (some commands have more, see their help):
   0  success

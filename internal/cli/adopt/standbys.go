@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -61,10 +60,13 @@ func (p *planner) weighParts() {
 			acceptable = append(acceptable, part.Name)
 		}
 	}
+	remedy := "remove --accept"
+	if len(acceptable) > 0 {
+		remedy = "want " + strings.Join(acceptable, " or ")
+	}
 	for _, name := range p.acceptedParts() {
 		if !slices.Contains(acceptable, name) {
-			p.block("--accept %q is no part that you can accept: want %s", name,
-				cmp.Or(strings.Join(acceptable, " or "), "no --accept"))
+			p.block("--accept %q is no part that you can accept: %s", name, remedy)
 		}
 	}
 
