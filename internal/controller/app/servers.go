@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"time"
 
@@ -26,13 +25,14 @@ import (
 )
 
 // Limits of each server. The API server keeps 25 idle connections, and opens one more for each Pod
-// that it creates at the same time. A connection costs 40 KiB.
+// that it creates at the same time. A connection costs 40 KiB, and up to 100 KiB in the kernel.
 const (
-	maxConnections = 400
-	readTimeout    = 5 * time.Second
-	writeTimeout   = 10 * time.Second
-	idleTimeout    = 2 * time.Minute // longer than the API server's idle timeout of 90 s
-	maxHeaderBytes = 16 << 10
+	webhookConnections = 400
+	otherConnections   = 50 // for probes and scrapes
+	readTimeout        = 5 * time.Second
+	writeTimeout       = 10 * time.Second
+	idleTimeout        = 2 * time.Minute // longer than the API server's idle timeout of 90 s
+	maxHeaderBytes     = 16 << 10
 )
 
 // addServers adds the servers for webhooks and metrics. It does not use the servers of
@@ -79,19 +79,21 @@ func (a *app) serveHealth(ctx context.Context) (stop func(), err error) {
 }
 
 func (a *app) newServer(name, address string, handler http.Handler, certificate *tls.Config) (*manager.Server, error) {
-	ln, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", address)
+	ln, err := connlimit.Listen(context.Background(), address)
 	if err != nil {
 		return nil, fmt.Errorf("--%s-listen %q: %w: choose another address", name, address, err)
 	}
-	ln = connlimit.New(ln, maxConnections)
-	if certificate != nil {
-		ln = tls.NewListener(ln, certificate)
+	if isWebhook := certificate != nil; isWebhook {
+		ln = tls.NewListener(connlimit.New(ln, webhookConnections), certificate)
+	} else {
+		ln = connlimit.New(ln, otherConnections)
 	}
 	return &manager.Server{
 		Name:     name,
 		Listener: ln,
 		Server: &http.Server{
 			Handler:     handler,
+			ConnContext: connlimit.Context,
 			ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 			MaxHeaderBytes: maxHeaderBytes,
 			// The level is debug, because clients can cause one log line for each connection.

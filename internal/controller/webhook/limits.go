@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/podlease/podlease/internal/base/connlimit"
 )
 
 // Every client on the network can send a review, not only the API server. These limits keep the
@@ -130,6 +132,7 @@ func (l *limiter) admit(
 	if places, err = acquirePlace(ctx, l.large); err != nil {
 		return nil, nil, err
 	}
+	connlimit.Widen(ctx, w) // small buffers would be too slow for the transfer's time limit
 	if len(review) <= smallReview { // the review is complete, so a deadline could only cancel the request
 		return review, places, inspect(review, largeValues)
 	}

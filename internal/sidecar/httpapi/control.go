@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/connlimit"
 	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
@@ -207,8 +208,7 @@ func ListenLoopback(ctx context.Context, address string) (net.Listener, error) {
 	if err := CheckLoopback(address); err != nil {
 		return nil, err
 	}
-	var lc net.ListenConfig
-	ln, err := lc.Listen(ctx, "tcp", address)
+	ln, err := connlimit.Listen(ctx, address)
 	if err != nil {
 		return nil, err
 	}

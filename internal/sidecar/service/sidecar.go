@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/base/connlimit"
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
@@ -73,8 +74,7 @@ func Run(ctx context.Context, opt *config.Config, build httpapi.Build, stderr *l
 }
 
 func (s *sidecar) listen(ctx context.Context) (err error) {
-	var lc net.ListenConfig
-	s.status, err = lc.Listen(ctx, "tcp", s.opt.Listen)
+	s.status, err = connlimit.Listen(ctx, s.opt.Listen)
 	if err != nil {
 		return fmt.Errorf("--listen %q: %w: choose another address", s.opt.Listen, err)
 	}
