@@ -14,12 +14,6 @@ import (
 	"github.com/podlease/podlease/internal/pod/variables"
 )
 
-// The forwarder's memory limits its connections, so that it refuses one before it runs out.
-const (
-	forwarderBaseMemory = 32 << 20
-	connectionMemory    = 16 << 10
-)
-
 // forwarder returns a native sidecar. It starts before podlease's sidecar, so it ends last.
 func (i *injector) forwarder() corev1.Container {
 	c := corev1.Container{
@@ -28,7 +22,8 @@ func (i *injector) forwarder() corev1.Container {
 		ImagePullPolicy: i.pullPolicy(),
 		Command:         []string{"/podlease-forwarder"},
 		Args: []string{
-			fmt.Sprintf("--max-connections=%d", i.maxConnections()), "--max-wait=" + i.Set.Value(annotations.ForwardWait),
+			fmt.Sprintf("--max-connections=%d", spec.Connections(i.Set.ForwardMemory.Value())),
+			"--max-wait=" + i.Set.Value(annotations.ForwardWait),
 		},
 		Env:                      []corev1.EnvVar{podIP(), i.controlListen()},
 		Resources:                i.sized(annotations.ForwardCPU, i.Set.ForwardCPU, i.Set.ForwardMemory),
@@ -55,10 +50,6 @@ func (i *injector) forwarder() corev1.Container {
 			fromField(variables.PodIPs, "status.podIPs"))
 	}
 	return c
-}
-
-func (i *injector) maxConnections() int64 {
-	return min((i.Set.ForwardMemory.Value()-forwarderBaseMemory)/connectionMemory, spec.MaxConnections)
 }
 
 // withForwarder makes the sidecar work with the Pod's forwarder.

@@ -44,7 +44,8 @@ func newOptions() (*options, *settings.Flags) {
 	})
 	f.Int(&o.relay.MaxConnections, spec.DefaultConnections, settings.Flag{
 		Name: "max-connections", Allowed: "a whole number from 1 to " + strconv.Itoa(spec.MaxConnections),
-		Usage: "the limit for open and waiting connections on all ports; the forwarder resets further ones",
+		Usage: "the limit for open and waiting connections on all ports; the forwarder resets further ones, " +
+			"and uses at most 32 MiB of memory plus 16 KiB for each of this number",
 	})
 	f.Duration(&o.relay.MaxWait, spec.DefaultWait, settings.Flag{
 		Name: "max-wait", Allowed: spec.WaitAllowed,
@@ -73,6 +74,7 @@ func (o *options) parse(f *settings.Flags, args, env []string) error {
 		return f.Reject("port", o.ports[spec.MaxPorts], "at most "+strconv.Itoa(spec.MaxPorts)+" ports")
 	}
 
+	o.relay.Memory = spec.Memory(o.relay.MaxConnections)
 	for _, text := range o.ports {
 		port, ok := spec.ParsePort(text)
 		if !ok {

@@ -100,7 +100,9 @@ type PortStats struct {
 	// What became of the connections so far.
 	ReachedApp, ReachedPeer, OverLimit, TimedOut, Abandoned, Rejected, Unready uint64
 	// Cut counts the open connections that the forwarder has reset at the end of a term.
-	Cut                    uint64
+	Cut uint64
+	// Stalled counts the connections that it has reset because its memory was full.
+	Stalled                uint64
 	FromClients, ToClients uint64        // bytes
 	Waited                 time.Duration // the sum for all connections that reached the app or a peer
 }

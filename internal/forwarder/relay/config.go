@@ -19,5 +19,6 @@ type Config struct {
 	SharedPorts    []string      // the names of the ports at whose App a standby listens too
 	PodIPs         []netip.Addr  // all addresses of the Pod, for SharedPorts
 	MaxConnections int           // open and waiting ones, on all ports
+	Memory         int           // of the container, in bytes
 	MaxWait        time.Duration // from the arrival of a connection until the app has accepted it
 }

@@ -58,6 +58,9 @@ func (r *Relay) watch(c *connection, s *stream) error {
 	return r.poller.add(s.socket, func(events uint32) {
 		s.note(events)
 		r.setHalfClosed(c, c.phase < open && c.client.endOrUrgent)
+		if c.phase < open && c.client.readable {
+			r.sample(c.client, nil)
+		}
 		r.advance(c)
 	})
 }
@@ -112,8 +115,8 @@ func (c *connection) gauge() *int {
 
 func (r *Relay) copy(c *connection) {
 	client, server := c.client, c.server
-	up := client.copyTo(server, r.buffers)
-	down := server.copyTo(client, r.buffers)
+	up := r.pass(client, server)
+	down := r.pass(server, client)
 	c.port.stats.FromClients += up
 	c.port.stats.ToClients += down
 	if up+down > 0 {
@@ -158,8 +161,7 @@ func fails(s, other *stream) bool { return s.aborted() || (s.broken && other.has
 // close closes both sockets, with a reset unless finish has decided otherwise.
 func (r *Relay) close(c *connection) {
 	r.closeServer(c)
-	r.poller.close(c.client.socket)
-	c.client.returnPipe(r.buffers)
+	r.closeStream(c.client)
 	c.port.in[c.phase].Remove(c.element)
 	r.setHalfClosed(c, false)
 	r.connections--
@@ -170,8 +172,7 @@ func (r *Relay) close(c *connection) {
 
 func (r *Relay) closeServer(c *connection) {
 	if c.server != nil {
-		r.poller.close(c.server.socket)
-		c.server.returnPipe(r.buffers)
+		r.closeStream(c.server)
 		c.server = nil
 		c.greeted = false
 	}

@@ -86,7 +86,7 @@ func (r *Relay) dial(c *connection) error {
 	if err != nil {
 		return err
 	}
-	c.server = &stream{socket: s}
+	c.server = r.newStream(s)
 	if err := r.watch(c, c.server); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (r *Relay) greet(c *connection) {
 		if c.hurries {
 			hello = c.port.greeting.Hurry()
 		}
-		c.server.write([]byte(hello)) // after an error, the peer may still have answered Full
+		c.server.write([]byte(hello), 0) // after an error, the peer may still have answered Full
 	}
 	switch line, done := c.server.readLine(r.buffers.bytes); {
 	case !done:

@@ -92,7 +92,7 @@ func (r *Relay) admit(l listener, s socket) {
 		return
 	}
 
-	c := &connection{port: l.port, fromPeer: l.forPeers, atApp: l.atApp, client: &stream{socket: s}, arrived: r.now}
+	c := &connection{port: l.port, fromPeer: l.forPeers, atApp: l.atApp, client: r.newStream(s), arrived: r.now}
 	r.connections++
 	if l.forPeers {
 		r.enter(c, introducing)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/forwarder/budget"
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 	"github.com/podlease/podlease/internal/forwarder/routing"
 	"github.com/podlease/podlease/internal/forwarder/spec"
@@ -40,6 +41,7 @@ type Relay struct {
 	killTimer *killTimer
 	dialer    dialer
 	buffers   *buffers
+	budget    *budget.Budget
 	ports     []*port
 	listeners []listener
 	shared    []*sharedPort
@@ -54,8 +56,10 @@ type Relay struct {
 	acceptFailed bool
 
 	now, lastClient time.Duration
-	tickAt, warnAt  time.Duration
-	stoppedAt       time.Duration // when the relay stopped listening, or timing.Never
+	tickAt          time.Duration
+	sampleAt        time.Duration            // see freeMemory
+	warnAt          map[string]time.Duration // by message, so that a frequent warning hides no other
+	stoppedAt       time.Duration            // when the relay stopped listening, or timing.Never
 }
 
 // New returns a relay. Its sockets from Listen have the descriptors from firstListener on: for each
@@ -65,6 +69,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 		Reports: protocol.NewMailbox[protocol.Report](), orders: protocol.NewMailbox[protocol.Order](),
 		cfg: cfg, log: log, buffers: newBuffers(), stateMachine: routing.New(cfg.PodIP, cfg.MaxWait),
 		stoppedAt: timing.Never, served: make(chan string, spec.MaxPorts),
+		budget: budget.New(cfg.Memory), warnAt: map[string]time.Duration{},
 	}
 
 	var err error
@@ -141,6 +146,7 @@ func (r *Relay) Run(ctx context.Context) error {
 
 		r.sharePorts(ctx)
 		r.servePorts()
+		r.freeMemory()
 		r.report(ordered)
 	}
 	return nil
@@ -242,8 +248,8 @@ func (r *Relay) report(ordered bool) {
 }
 
 func (r *Relay) warn(message string, p *port, err error) {
-	if r.now >= r.warnAt {
-		r.warnAt = r.now + warnInterval
+	if r.now >= r.warnAt[message] {
+		r.warnAt[message] = r.now + warnInterval
 		r.log.Error(err, message, "port", p.Name, "ip", r.decision.Route.IP, "peerPort", p.Peer, "appPort", p.App)
 	}
 }

@@ -12,14 +12,13 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/base/tcpbuffer"
 )
 
-// The container pays for the kernel's buffers. Without these limits, each download of a slow client
-// fills more than a megabyte. They do not limit the bytes on their way to or from a distant client.
-const (
-	unsentLimit  = 64 << 10
-	serverBuffer = 128 << 10 // for bytes from the app or a peer; the kernel doubles it
-)
+// unsentLimit keeps a slow reader from using memory that gains no speed. It does not limit the bytes
+// on their way to a distant one.
+const unsentLimit = 64 << 10
 
 // socket is a TCP socket that never blocks.
 type socket int
@@ -38,7 +37,10 @@ func Listen(ctx context.Context, podIP netip.Addr, port uint16) (*os.File, error
 func listenAt(ctx context.Context, address string) (*os.File, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var refused error
-		err := c.Control(func(fd uintptr) { refused = socket(fd).configure() })
+		err := c.Control(func(fd uintptr) {
+			tcpbuffer.Socket(fd).Prepare()
+			refused = socket(fd).configure()
+		})
 		return errors.Join(err, refused)
 	}}
 	lc.SetMultipathTCP(false)
@@ -111,6 +113,15 @@ func (s socket) state() int {
 	return int(state)
 }
 
+// shortestRoundTrip returns the distance of the other side, or 0 if the kernel does not know it.
+func (s socket) shortestRoundTrip() time.Duration {
+	info, err := unix.GetsockoptTCPInfo(int(s), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // an unknown minimum is the largest number
+}
+
 // finAcknowledged reports whether the kernel has nothing left to send after a shutdown.
 func (s socket) finAcknowledged() bool {
 	state := s.state()
@@ -128,8 +139,8 @@ func (s socket) receive(p []byte, flags uintptr) (int, unix.Errno) {
 	return s.transfer(unix.SYS_RECVFROM, p, flags)
 }
 
-func (s socket) send(p []byte) (int, unix.Errno) {
-	return s.transfer(unix.SYS_SENDTO, p, unix.MSG_NOSIGNAL)
+func (s socket) send(p []byte, flags uintptr) (int, unix.Errno) {
+	return s.transfer(unix.SYS_SENDTO, p, flags|unix.MSG_NOSIGNAL)
 }
 
 // transfer bypasses Go's scheduler, because the call does not block.
@@ -145,7 +156,7 @@ func (s socket) transfer(call uintptr, p []byte, flags uintptr) (int, unix.Errno
 
 // sendLine sends the first bytes of a connection, which always fit into its buffer.
 func (s socket) sendLine(line string) bool {
-	n, _ := s.send([]byte(line))
+	n, _ := s.send([]byte(line), 0)
 	return n == len(line)
 }
 
@@ -208,7 +219,7 @@ func dialFrom(port uint16, to netip.AddrPort) (socket, error) {
 	}
 
 	s := socket(fd)
-	s.tune(unix.SOL_SOCKET, unix.SO_RCVBUF, serverBuffer)
+	tcpbuffer.Socket(fd).Prepare()
 	err = s.configure()
 	if err == nil && port != 0 {
 		s.tune(unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)

@@ -11,7 +11,7 @@ import (
 // The size of a stream's last read decides how the relay moves the next bytes:
 //
 //   - Below smallRead, it reads and writes them, and keeps what it cannot send.
-//   - From pipeRead on, it moves them through a pipe, if one is unused.
+//   - From pipeRead on, it moves them through a pipe, if one is unused and memory is not scarce.
 //   - Otherwise it peeks, writes, and discards what it has sent. So it needs no memory for the rest.
 const (
 	smallRead = 2 << 10
@@ -22,6 +22,7 @@ const (
 // stream is one of the two sockets of a connection.
 type stream struct {
 	socket
+	account
 	readable, writable bool
 	endOrUrgent        bool   // an end or urgent data follows, so a short read does not mean "no more"
 	lastRead           int    // in bytes
@@ -83,11 +84,11 @@ func (s *stream) read(p []byte, flags uintptr) []byte {
 	return p[:n]
 }
 
-func (s *stream) write(p []byte) int {
+func (s *stream) write(p []byte, flags uintptr) int {
 	if len(p) == 0 {
 		return 0
 	}
-	n, errno := s.send(p)
+	n, errno := s.send(p, flags)
 	s.writable = n == len(p)
 	s.broken = errno != 0 && errno != unix.EAGAIN
 	return n
@@ -120,11 +121,11 @@ func (s *stream) canCopyTo(to *stream) bool {
 	return canSend && mayHaveBytes && !s.ended
 }
 
-// copyTo does a bounded amount of work, and returns the number of bytes that it has sent. It passes
-// a half-close on, but never turns a reset into one.
-func (s *stream) copyTo(to *stream, b *buffers) (sent uint64) {
-	for i := 0; i < 4 && s.canCopyTo(to); i++ {
-		sent += uint64(s.copyOnce(to, b)) //nolint:gosec // not negative
+// copyTo does a bounded amount of work, about turn bytes at most, and returns how many it has sent.
+// It passes a half-close on, but never turns a reset into one.
+func (s *stream) copyTo(to *stream, b *buffers, turn int) (sent int) {
+	for i := 0; i < 4 && sent < turn && s.canCopyTo(to); i++ {
+		sent += s.copyOnce(to, b, min(turn, largeRead))
 	}
 	if s.ended && !s.aborted() && !to.shut {
 		to.shut = true
@@ -137,29 +138,29 @@ func (s *stream) copyTo(to *stream, b *buffers) (sent uint64) {
 	return sent
 }
 
-func (s *stream) copyOnce(to *stream, b *buffers) int {
+func (s *stream) copyOnce(to *stream, b *buffers, most int) int {
 	data := s.kept
 	switch {
 	case len(data) > 0:
 	case s.pipe != nil:
 		return s.drainPipe(to, b)
-	case s.lastRead >= pipeRead && len(b.pipes) > 0:
+	case s.lastRead >= pipeRead && most == largeRead && len(b.pipes) > 0:
 		s.fillPipe(b)
 		return 0
 	case s.lastRead >= smallRead:
-		return s.copyLarge(to, b.bytes)
+		return s.copyLarge(to, b.bytes[:most])
 	default:
 		data = s.read(b.bytes[:smallRead], 0)
 		s.lastRead = len(data)
 	}
-	n := to.write(data)
+	n := to.write(data, 0)
 	s.kept = bytes.Clone(data[n:])
 	return n
 }
 
 func (s *stream) copyLarge(to *stream, buffer []byte) int {
 	data := s.read(buffer, unix.MSG_PEEK)
-	n := to.write(data)
+	n := to.write(data, unix.MSG_EOR) // or later writes would overfill a full buffer, see LimitSend
 	s.lastRead = len(data)
 	s.readable = s.readable || n < len(data)
 	if n == 0 {

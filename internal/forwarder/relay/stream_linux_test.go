@@ -65,9 +65,9 @@ func TestAnAnswerKeepsItsEndIfAShutdownMeetsTheReset(t *testing.T) {
 			awaitEvent(t, fromApp, unix.POLLERR)
 
 			shared := newBuffers()
-			fromClient.copyTo(fromApp, shared)
+			fromClient.copyTo(fromApp, shared, largeRead)
 			fromApp.note(unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLHUP)
-			fromApp.copyTo(fromClient, shared)
+			fromApp.copyTo(fromClient, shared, largeRead)
 			fromClient.reset()
 
 			if got, err := io.ReadAll(client); string(got) != "answer" || !errors.Is(err, c.want) {

@@ -20,6 +20,20 @@ const (
 	maxNameLength      = 63
 )
 
+// --max-connections also tells the forwarder how much memory its container has.
+const (
+	baseMemory       = 32 << 20
+	connectionMemory = 16 << 10
+)
+
+// Connections returns the value of --max-connections for a container with this many bytes of memory.
+func Connections(memory int64) int64 {
+	return min((memory-baseMemory)/connectionMemory, MaxConnections)
+}
+
+// Memory is the reverse of Connections.
+func Memory(connections int) int { return baseMemory + connections*connectionMemory }
+
 // LowPortSysctl has the lowest port at which a process without privileges may listen. Its default is
 // FirstFreePort, but some container runtimes set it to 0.
 const (

@@ -38,6 +38,11 @@ func (p *page) forwarder(report protocol.Report, up bool) {
 		p.sample(float64(s.Cut), "port", s.Name)
 	}
 
+	p.family("podlease_forward_stalled_total", counter, "Stalled transfers that were reset for lack of memory.")
+	for _, s := range report.Ports {
+		p.sample(float64(s.Stalled), "port", s.Name)
+	}
+
 	p.family("podlease_forward_wait_seconds_total", counter, "Time until connections reached the app or a peer.")
 	for _, s := range report.Ports {
 		p.sample(s.Waited.Seconds(), "port", s.Name)

@@ -1,0 +1,147 @@
+// Package budget divides the forwarder's memory among the kernel's TCP buffers. It only decides:
+// package relay measures the sockets, and applies the limits.
+//
+// There is one rule: a buffer may take half of what all others have left of a pool. So one transfer
+// runs at full speed, many slow each other down, and no burst can overdraw the pool. A send buffer
+// counts with its content, because only the relay fills it. A receive buffer counts with its size,
+// because a sender can fill it faster than the relay could react.
+//
+// Even with an empty pool, each buffer has the size tcpbuffer.Least. The other half of the memory is
+// for those. Only if they fill it does the relay reset connections.
+package budget
+
+import (
+	"cmp"
+	"math/bits"
+	"time"
+
+	"github.com/podlease/podlease/internal/base/tcpbuffer"
+)
+
+const (
+	// reserve is for the two processes, the pipes, and bytes that the relay has not measured yet.
+	reserve = 16 << 20
+	// flowCost is the kernel's memory for one socket without bytes.
+	flowCost = 4 << 10
+
+	least = tcpbuffer.Least
+	// ample is enough for the full speed of a sender that is not distant.
+	ample = 256 << 10
+	// distant is the round trip from which even a short transfer waits for a small buffer.
+	distant = time.Millisecond
+	// Period is how long a flow's recent bytes count, besides two round trips.
+	Period = 100 * time.Millisecond
+)
+
+// Budget is the account of all flows.
+type Budget struct {
+	memory int
+	flows  int
+	used   int // the sum of the flows' charges
+	kept   int // the sum of what they keep above the least size
+}
+
+// New returns the budget of a container with this many bytes of memory.
+func New(memory int) *Budget { return &Budget{memory: memory} }
+
+// capacity is the memory for all buffers.
+func (b *Budget) capacity() int { return b.memory - reserve - b.flows*flowCost }
+
+func (b *Budget) pool() int { return b.capacity() / 2 }
+
+func (b *Budget) free() int { return b.pool() - b.used }
+
+// share returns how large a buffer may be that now counts with this charge.
+func (b *Budget) share(charge int) int { return max(least, (b.free()+charge)/2) }
+
+// Turn returns how many bytes the relay may write to one socket before it calls Update.
+func (b *Budget) Turn() int { return b.share(0) / 2 }
+
+// Scarce reports whether the relay should update all flows that are not Settled, once in a Period.
+// No event says that a send buffer has emptied, or that a transfer has ended.
+func (b *Budget) Scarce() bool { return b.free() < b.pool()/3 }
+
+// Full reports whether the relay must update all flows now, and then reset some until it is Relieved.
+func (b *Budget) Full() bool { return b.used > b.capacity() }
+
+// Relieved leaves some room below Full. Otherwise each new byte would cause a search of all flows.
+func (b *Budget) Relieved() bool { return b.used <= b.capacity()/16*15 }
+
+// Open returns a new flow.
+func (b *Budget) Open(now time.Duration) Flow {
+	b.flows++
+	return Flow{size: least, kept: least, movedAt: now}
+}
+
+// Close frees all memory of a flow.
+func (b *Budget) Close(f *Flow) {
+	b.flows--
+	b.used -= f.charge()
+	b.kept -= f.kept - least
+}
+
+// Limits has the sizes for the two buffers of a flow.
+type Limits struct {
+	Receive int
+	Send    int // 0: the kernel chooses
+}
+
+// Update books a sample of a flow, and returns its new limits.
+func (b *Budget) Update(f *Flow, now time.Duration, s Sample) Limits {
+	b.used -= f.charge()
+	f.record(now, s)
+	b.used += f.charge()
+
+	b.keep(f)
+	size := b.receiveSize(f)
+	b.used -= f.charge()
+	f.size = size
+	b.used += f.charge()
+
+	return Limits{Receive: size, Send: b.sendSize(f)}
+}
+
+// keep raises the size that a flow keeps until it closes. A receive buffer that shrinks can cost the
+// next burst a retransmission, so short replies on pooled connections use only this size. All flows
+// together keep at most half of the pool, in small parts, so that many get one.
+func (b *Budget) keep(f *Flow) {
+	part := (b.pool()/2 - b.kept) / 32
+	size := step(min(f.wanted(), ample, part, b.share(f.receiveCharge())))
+	if size > f.kept {
+		b.kept += size - f.kept
+		f.kept = size
+	}
+}
+
+func (b *Budget) receiveSize(f *Flow) int {
+	share, size := b.share(f.receiveCharge()), f.kept
+	if f.borrows() {
+		size = max(size, step(min(f.wanted(), share)))
+	}
+	// Shrink only if others need the memory, and not at each small change of the share.
+	unfair := f.size > share*3/2
+	unused := b.Scarce() && f.size > 2*f.wanted()
+	if unfair || unused {
+		return size
+	}
+	return max(size, f.size)
+}
+
+// sendSize sets a limit only near the share, because the kernel may refuse a size above 416 KiB,
+// although it chooses larger ones itself.
+func (b *Budget) sendSize(f *Flow) int {
+	if share := b.share(f.last.Sent); share < f.last.Sent+ample {
+		return step(share)
+	}
+	return 0
+}
+
+// step rounds a size down to a power of two, so that it rarely changes.
+func step(size int) int { return 1 << (bits.Len(uint(max(size, least))) - 1) }
+
+// ResetOrder sorts flows that hold bytes: the one that has stalled longest comes first. A small
+// request comes after all transfers, however long it has waited.
+func ResetOrder(a, b *Flow) int {
+	const small = least / 2
+	return cmp.Or(cmp.Compare(min(b.Held(), small), min(a.Held(), small)), cmp.Compare(a.movedAt, b.movedAt))
+}

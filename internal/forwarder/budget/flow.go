@@ -1,0 +1,62 @@
+package budget
+
+import "time"
+
+// Flow is one direction of a connection: the receive buffer of one socket, and the send buffer of
+// the other.
+type Flow struct {
+	size int // of the receive buffer
+	kept int // size never falls below it
+	last Sample
+
+	movedAt     time.Duration // when its last bytes have passed
+	periodStart time.Duration
+	moved       int // bytes in this period
+	movedBefore int // bytes in the period before
+}
+
+// Sample is what the relay knows about a flow.
+type Sample struct {
+	Received, Sent int           // the memory in the two buffers
+	Moved          int           // bytes that have passed since the last sample
+	RoundTrip      time.Duration // to the sender
+}
+
+// Held returns the memory in both buffers at the last sample.
+func (f *Flow) Held() int { return f.last.Received + f.last.Sent }
+
+// Settled reports whether the flow has nothing that another sample could free.
+func (f *Flow) Settled() bool { return f.Held() == 0 && f.size == f.kept }
+
+func (f *Flow) charge() int { return f.receiveCharge() + f.last.Sent }
+
+// receiveCharge leaves out the least size while it is empty. Otherwise idle connections alone would
+// use up the pool.
+func (f *Flow) receiveCharge() int { return max(f.size-least, f.last.Received) }
+
+func (f *Flow) record(now time.Duration, s Sample) {
+	if periods := (now - f.periodStart) / (Period + 2*s.RoundTrip); periods > 0 {
+		f.movedBefore = 0
+		if periods == 1 {
+			f.movedBefore = f.moved
+		}
+		f.moved = 0
+		f.periodStart = now
+	}
+	f.moved += s.Moved
+	if s.Moved > 0 {
+		f.movedAt = now
+	}
+	f.last = s
+}
+
+func (f *Flow) recent() int { return max(f.moved, f.movedBefore) }
+
+// wanted returns a receive buffer that does not slow the sender. It stays ahead of TCP's slow start,
+// up to what a gigabit a second needs at the sender's distance.
+func (f *Flow) wanted() int {
+	return min(8*f.recent(), ample*(1+int(f.last.RoundTrip/time.Millisecond)))
+}
+
+// borrows reports whether the transfer is worth a larger buffer than the flow can keep.
+func (f *Flow) borrows() bool { return f.last.RoundTrip >= distant || f.recent() >= ample }
