@@ -61,6 +61,7 @@ func Run(ctx context.Context, opt *config.Config, build httpapi.Build, stderr *l
 	}
 	s.command.OnEvent = s.logEvent
 	s.metrics.CountDroppedLines(stderr.Dropped)
+	s.metrics.ExcusePlannedStops(!opt.ClientsNeedActivePod())
 	for _, step := range []func(context.Context) error{
 		s.installExec, s.listen, s.openNodes, s.listenForForwarder, s.makeCandidate,
 	} {

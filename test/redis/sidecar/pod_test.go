@@ -55,6 +55,21 @@ var _ = Describe("An injected sidecar", func() {
 		Entry("in a copy", SpecTimeout(behaviour.Timeout), `podlease.io/copy="standby"`),
 	)
 
+	DescribeTable("reports a planned stop to the alerts", func(ctx SpecContext, annotations string, want float64) {
+		write("labels", label)
+		write("annotations", injected+annotations)
+		only := sidecar("deleted", nodes(3), "--injected", "--podinfo-dir="+dir, "--grace-period=10m")
+		behaviour.ExpectActive(ctx, only)
+		Expect(metric(ctx, only, "podlease_planned_stop")).To(BeZero())
+		post(ctx, only, "/v1/drain", http.StatusAccepted)
+		Expect(metric(ctx, only, "podlease_planned_stop")).To(Equal(want))
+		post(ctx, only, "/v1/resume", http.StatusAccepted)
+		Expect(metric(ctx, only, "podlease_planned_stop")).To(BeZero())
+	},
+		Entry("while the app finishes", SpecTimeout(behaviour.Timeout), "", 1.0),
+		Entry("unless only the active Pod is Ready", SpecTimeout(behaviour.Timeout), `podlease.io/readiness="active"`, 0.0),
+	)
+
 	It("does not contend again after its hook, whoever else resumes it", func(ctx SpecContext) {
 		write("labels", label)
 		write("annotations", injected+`podlease.io/paused="true"`)
