@@ -22,6 +22,7 @@ type nodeView struct {
 	heardAt          time.Duration // when the last reply or error came
 	askedAt          time.Duration // when the request for the last reply was sent; 0 while the key is only assumed
 	probing          bool          // a probe is under way
+	notices          int           // counts its release notices while standby.released is true
 	record           string        // says that the run has succeeded; empty if the node knows of no success
 
 	take     take

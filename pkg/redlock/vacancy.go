@@ -37,6 +37,29 @@ func (m *lockStateMachine) hasSuccessor() bool {
 	return owner != "" && owner != s.releasedBy && m.count(shows) >= Quorum(len(m.nodes))
 }
 
+// countNotice counts a release notice of node i, and reports whether a whole term has passed between
+// two probes. A node publishes one notice for each term, so a further one shows a further term. Only
+// a quorum counts, because one faulty node could otherwise keep the standby from a free lock.
+func (m *lockStateMachine) countNotice(i int) (unseenTerm bool) {
+	s := &m.standby
+	if !s.released {
+		for n := range m.nodes {
+			m.nodes[n].notices = 0
+		}
+		s.knownNotices = 1
+		if s.vacancy.open { // the known term has expired without a notice
+			s.knownNotices = 0
+		}
+	}
+
+	m.nodes[i].notices++
+	if m.count(func(node *nodeView) bool { return node.notices > s.knownNotices }) < Quorum(len(m.nodes)) {
+		return false
+	}
+	s.knownNotices++
+	return true
+}
+
 // probeVacancyAt returns when the standby must ask a node for the new holder.
 func (m *lockStateMachine) probeVacancyAt(node *nodeView) time.Duration {
 	opt := &m.servers.opt

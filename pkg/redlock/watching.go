@@ -16,6 +16,7 @@ type standby struct {
 	releasedAt   time.Duration // when this candidate may react to it
 	notifiedLate bool          // other standbys received the notice before
 	releasedBy   string        // the token of the holder that released
+	knownNotices int           // how many notices of each node belong to terms that this candidate knows
 	lastNoticeAt time.Duration // when the last release notice came, also during an attempt; see checkKeyAt
 
 	vacancy     vacancy
@@ -272,6 +273,12 @@ func (m *lockStateMachine) onReleased(now time.Duration, i, before int) {
 	}
 	if owner, _ := m.topOwner(); owner != "" {
 		s.releasedBy = owner
+	}
+
+	if unseenTerm := m.countNotice(i); unseenTerm && s.vacancy.open {
+		// Standbys that have seen this term wait again. With its old delay, this one would overtake them.
+		s.vacancy = vacancy{}
+		s.released = false
 	}
 
 	at := now
