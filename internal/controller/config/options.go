@@ -57,7 +57,7 @@ func NewOptions() (*Options, *settings.Flags) {
 		Usage: "address of /metrics"})
 
 	f.Bool(&o.LeaderElection, true, settings.Flag{Name: "leader-election",
-		Usage: "run the controllers in only one replica; every replica serves the webhooks"})
+		Usage: "run the controllers in only one replica; every replica serves the webhooks and follows heartbeats"})
 	f.Bool(&o.Heartbeats, true, settings.Flag{Name: "heartbeats",
 		Usage: "watch the Leases of kubelets, to notice a dead machine before Kubernetes does"})
 	f.Duration(&o.Drain, 10*time.Second, settings.Flag{Name: "drain", Allowed: "a duration from 0s to 5m",
