@@ -34,6 +34,7 @@ var _ = Describe("The documentation", Ordered, ContinueOnFailure, func() {
 		Expect(os.ReadFile("../../../docs/snippets/worker.yaml")).To(ContainSubstring(blocks[manifest].Code))
 		shell(ctx, clone.ReplaceAllString(blocks[commands].Code, ""))
 		expectOneCounter(ctx)
+		follow(ctx, "docs/leadership.md", "Ask the sidecar")
 	}, SpecTimeout(5*timeout))
 
 	It("has a gated manifest in the recipes, whose only Ready Pod is the active one", smoke, func(ctx context.Context) {
@@ -149,11 +150,13 @@ var (
 	varying = regexp.MustCompile(`\w*\d\w*`)
 )
 
-// expectPrinted expects each line of the example in the output. Words with a digit may differ.
+// expectPrinted expects each line of the example in the output. Words with a digit may differ, and
+// "…" stands for any text.
 func expectPrinted(output, example string) {
 	GinkgoHelper()
 	for line := range strings.Lines(example) {
 		pattern := varying.ReplaceAllString(regexp.QuoteMeta(strings.TrimSpace(line)), `\w+`)
+		pattern = strings.ReplaceAll(pattern, "…", ".*")
 		Expect(output).To(MatchRegexp("(?m)^" + spaces.ReplaceAllString(pattern, ` +`)))
 	}
 }
