@@ -148,6 +148,10 @@ test-debian: linux ## Run `make demo` and `make test` in containers of a minimal
 test-arm64: ## Run an election and a fail-over of the arm64 programs under qemu (needs micromamba)
 	hack/test-arm64
 
+.PHONY: test-kernel
+test-kernel: linux ## Run a Pod's programs at their memory limits, on Debian's kernel with cgroup v2 in qemu
+	hack/test-kernel
+
 .PHONY: envtest
 envtest: linux $(GOTESTSUM) ## Run the tests on envtest and Redis containers (needs Docker or root)
 	@hack/packages $(REDIS) gcc:build-essential
