@@ -37,7 +37,8 @@ DaemonSet or CronJob, or else any other owner. A Pod without an owner uses its o
 'generateName' without the last '-'.
 
 **Before you rename a workload, set 'podlease.io/lock' to the lock's present name**, or the old and the
-new workload both have an active Pod.
+new workload both have an active Pod. Delete the old workload within 10 s, as Helm does, or the new
+one [skips its trial](hand-overs.md#trials).
 
 Set 'podlease.io/lock' if the owner gets a new name with each revision or run, as under a
 DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each other. The webhook and
