@@ -27,6 +27,7 @@ func TestStories(t *testing.T) {
 		{"an evicted run of a single CronJob is repeated", alone, evictedRun},
 		{"a cordon spares the holder while the standby is dead", worker, cordonBesideDeadStandby},
 		{"a dead holder leaves the Service of a gated workload", gated, deadGatedHolder},
+		{"a standby that dies with the leader leaves the Service", server, standbyDiesWithLeader},
 		{"a holder without a kubelet hands over", worker, holderWithoutKubelet},
 		{"a holder without a Pod object hands over", worker, holderWithoutObject},
 		{"a partition fails no good release", slow, partitionInTrial},
@@ -39,6 +40,7 @@ func TestStories(t *testing.T) {
 		})
 	}
 	t.Run("a rollout repairs the labels after a replaced ServiceAccount", c.replacedAccount)
+	t.Run("a renamed workload gets its trial", c.renamedWorkload)
 	t.Run("a StatefulSet and a role selector run without Redis", func(t *testing.T) {
 		c.start(t, indexer, worker, control).runWithoutRedis(indexer, worker)
 	})
