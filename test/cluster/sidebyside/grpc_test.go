@@ -90,9 +90,10 @@ var _ = add(
 func (s *side) newChannel() *http.Transport {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
+	frequentPings := &http.HTTP2Config{SendPingTimeout: 10 * time.Second, PingTimeout: 5 * time.Second}
 	channel := &http.Transport{
 		Protocols: &protocols,
-		HTTP2:     cmp.Or(s.row.keepalive, &http.HTTP2Config{SendPingTimeout: 10 * time.Second, PingTimeout: 5 * time.Second}),
+		HTTP2:     cmp.Or(s.row.keepalive, frequentPings),
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 			defer cancel()
