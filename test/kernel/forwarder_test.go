@@ -44,7 +44,7 @@ func TestForwarder(t *testing.T) {
 		{name: "distant-downloads", clients: 40, request: request{Down: 4 * mebibyte}, roundTrip: 200 * ms},
 		{name: "paused-downloads", clients: 400, request: request{Down: 600_000, Paced: true}},
 		{name: "waiting-requests", clients: 600, request: request{Up: 100_000}, viaStandby: true, failOver: true},
-		{name: "too-many-downloads", clients: 2000, request: request{Down: 200_000, Paced: true}, mayFail: 1400},
+		{name: "too-many-downloads", clients: 2000, request: request{Down: 150_000, Paced: true}, mayFail: 1400},
 		{name: "one-upload", clients: 1, request: request{Up: 64 * mebibyte}, roundTrip: 50 * ms, leastRate: 30},
 		{name: "one-download", clients: 1, request: request{Down: 64 * mebibyte}, roundTrip: 50 * ms, leastRate: 30},
 		{name: "one-of-many", clients: 1, request: request{Down: 64 * mebibyte}, used: 300, leastRate: 100},
@@ -102,6 +102,9 @@ func (r row) run(t *testing.T) {
 	idle, conns := entry.connect(), make([]net.Conn, r.clients)
 	for i := range conns {
 		conns[i] = entry.connect()
+		if r.request.Paced { // so the forwarder's buffers fill sooner, which saves the emulator minutes
+			check(conns[i].(*net.TCPConn).SetReadBuffer(32 << 10))
+		}
 	}
 
 	start, cpu := time.Now(), entry.forwarder.number("cpu.stat", "usage_usec")

@@ -84,7 +84,13 @@ func (s Socket) Held() (received, sent int) {
 	size := uint32(unsafe.Sizeof(info))
 	_, _, _ = unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(s), unix.SOL_SOCKET, unix.SO_MEMINFO,
 		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
-	return int(info[unix.SK_MEMINFO_RMEM_ALLOC]), int(info[unix.SK_MEMINFO_WMEM_QUEUED])
+	return inPages(info[unix.SK_MEMINFO_RMEM_ALLOC]), inPages(info[unix.SK_MEMINFO_WMEM_QUEUED])
+}
+
+// inPages rounds up as the kernel does when it charges a socket.
+func inPages(bytes uint32) int {
+	page := unix.Getpagesize()
+	return (int(bytes) + page - 1) / page * page
 }
 
 func (s Socket) set(option, value int) {

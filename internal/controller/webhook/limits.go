@@ -132,7 +132,7 @@ func (l *limiter) admit(
 	if places, err = acquirePlace(ctx, l.large); err != nil {
 		return nil, nil, err
 	}
-	connlimit.Widen(ctx, w) // small buffers would be too slow for the transfer's time limit
+	connlimit.Widen(ctx, w)         // small buffers would be too slow for the transfer's time limit
 	if len(review) <= smallReview { // the review is complete, so a deadline could only cancel the request
 		return review, places, inspect(review, largeValues)
 	}

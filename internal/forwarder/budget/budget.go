@@ -6,7 +6,7 @@
 // counts with its content, because only the relay fills it. A receive buffer counts with its size,
 // because a sender can fill it faster than the relay could react.
 //
-// Even with an empty pool, each buffer has the size tcpbuffer.Least. The other half of the memory is
+// Even with an empty pool, each buffer has the size tcpbuffer.Least. The rest of the memory is
 // for those. Only if they fill it does the relay reset connections.
 package budget
 
@@ -20,17 +20,21 @@ import (
 
 const (
 	// reserve is for the two processes, the pipes, and bytes that the relay has not measured yet.
-	reserve = 16 << 20
+	reserve = 20 << 20
 	// flowCost is the kernel's memory for one socket without bytes.
 	flowCost = 4 << 10
 
 	least = tcpbuffer.Least
+	// modest is the most that a flow keeps. Below it, each byte costs much more CPU.
+	modest = 64 << 10
 	// ample is enough for the full speed of a sender that is not distant.
 	ample = 256 << 10
+	// bulk is how many recent bytes make a transfer from such a sender worth that size.
+	bulk = 2 << 20
 	// distant is the round trip from which even a short transfer waits for a small buffer.
 	distant = time.Millisecond
-	// Period is how long a flow's recent bytes count, besides two round trips.
-	Period = 100 * time.Millisecond
+	// period is the time between two audits. Recent bytes count for that long, plus two round trips.
+	period = 100 * time.Millisecond
 )
 
 // Budget is the account of all flows.
@@ -39,6 +43,9 @@ type Budget struct {
 	flows  int
 	used   int // the sum of the flows' charges
 	kept   int // the sum of what they keep above the least size
+
+	auditedAt  time.Duration
+	auditedUse int
 }
 
 // New returns the budget of a container with this many bytes of memory.
@@ -47,7 +54,8 @@ func New(memory int) *Budget { return &Budget{memory: memory} }
 // capacity is the memory for all buffers.
 func (b *Budget) capacity() int { return b.memory - reserve - b.flows*flowCost }
 
-func (b *Budget) pool() int { return b.capacity() / 2 }
+// pool is half of the capacity, or less with many connections: all their least buffers can fill at once.
+func (b *Budget) pool() int { return max(b.capacity()/4, b.capacity()/2-b.flows*least/8) }
 
 func (b *Budget) free() int { return b.pool() - b.used }
 
@@ -57,15 +65,42 @@ func (b *Budget) share(charge int) int { return max(least, (b.free()+charge)/2) 
 // Turn returns how many bytes the relay may write to one socket before it calls Update.
 func (b *Budget) Turn() int { return b.share(0) / 2 }
 
-// Scarce reports whether the relay should update all flows that are not Settled, once in a Period.
-// No event says that a send buffer has emptied, or that a transfer has ended.
-func (b *Budget) Scarce() bool { return b.free() < b.pool()/3 }
+func (b *Budget) scarce() bool { return b.free() < b.pool()/4 }
 
-// Full reports whether the relay must update all flows now, and then reset some until it is Relieved.
-func (b *Budget) Full() bool { return b.used > b.capacity() }
+// Audit says which flows need a sample, although they had no event.
+type Audit uint8
 
-// Relieved leaves some room below Full. Otherwise each new byte would cause a search of all flows.
-func (b *Budget) Relieved() bool { return b.used <= b.capacity()/16*15 }
+// The audits.
+const (
+	NoFlows Audit = iota
+	// UnsettledFlows may have freed memory. No event says that a send buffer has emptied.
+	UnsettledFlows
+	// AllFlows is for a burst, in which buffers fill long before the relay gets to their events.
+	AllFlows
+)
+
+// Due returns the audit that the relay must do now. Afterwards, it resets connections while the
+// budget is Full, and calls Audited.
+func (b *Budget) Due(now time.Duration) Audit {
+	switch {
+	case !b.scarce():
+		return NoFlows
+	case b.used > b.auditedUse+b.capacity()/16:
+		return AllFlows
+	case now >= b.auditedAt+period:
+		return UnsettledFlows
+	}
+	return NoFlows
+}
+
+// Full leaves room for what the flows can gain until the next audit.
+func (b *Budget) Full() bool { return b.used > b.capacity()/16*15 }
+
+// Audited records the end of an audit.
+func (b *Budget) Audited(now time.Duration) {
+	b.auditedAt = now
+	b.auditedUse = b.used
+}
 
 // Open returns a new flow.
 func (b *Budget) Open(now time.Duration) Flow {
@@ -103,10 +138,10 @@ func (b *Budget) Update(f *Flow, now time.Duration, s Sample) Limits {
 
 // keep raises the size that a flow keeps until it closes. A receive buffer that shrinks can cost the
 // next burst a retransmission, so short replies on pooled connections use only this size. All flows
-// together keep at most half of the pool, in small parts, so that many get one.
+// together keep at most two thirds of the pool.
 func (b *Budget) keep(f *Flow) {
-	part := (b.pool()/2 - b.kept) / 32
-	size := step(min(f.wanted(), ample, part, b.share(f.receiveCharge())))
+	room := b.pool()*2/3 - b.kept
+	size := step(min(f.wanted(), modest, room, b.share(f.receiveCharge())))
 	if size > f.kept {
 		b.kept += size - f.kept
 		f.kept = size
@@ -120,7 +155,7 @@ func (b *Budget) receiveSize(f *Flow) int {
 	}
 	// Shrink only if others need the memory, and not at each small change of the share.
 	unfair := f.size > share*3/2
-	unused := b.Scarce() && f.size > 2*f.wanted()
+	unused := b.scarce() && f.size > 2*f.wanted()
 	if unfair || unused {
 		return size
 	}
@@ -139,9 +174,9 @@ func (b *Budget) sendSize(f *Flow) int {
 // step rounds a size down to a power of two, so that it rarely changes.
 func step(size int) int { return 1 << (bits.Len(uint(max(size, least))) - 1) }
 
-// ResetOrder sorts flows that hold bytes: the one that has stalled longest comes first. A small
-// request comes after all transfers, however long it has waited.
+// ResetOrder sorts flows: the one that has stalled longest comes first. A small request comes after
+// all transfers, however long it has waited, and a flow without bytes comes last.
 func ResetOrder(a, b *Flow) int {
-	const small = least / 2
+	const small = least * 3 / 4
 	return cmp.Or(cmp.Compare(min(b.Held(), small), min(a.Held(), small)), cmp.Compare(a.movedAt, b.movedAt))
 }

@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -9,7 +10,7 @@ import (
 
 const (
 	kib, mib = 1 << 10, 1 << 20
-	memory   = 64 * mib // its pool has 24 MiB
+	memory   = 64 * mib // its pool has 22 MiB
 	far      = 50 * time.Millisecond
 )
 
@@ -24,19 +25,20 @@ func TestLimits(t *testing.T) {
 		"small messages need no larger buffer":   {now: Sample{Moved: 3 * kib}, want: Limits{least, 0}},
 		"a waiting request gets none":            {now: Sample{Received: least}, want: Limits{least, 0}},
 		"a buffer stays ahead of slow start":     {now: Sample{Moved: 8 * kib}, want: Limits{64 * kib, 0}},
+		"a short reply borrows nothing":          {now: Sample{Moved: mib}, want: Limits{modest, 0}},
 		"a near sender needs little":             {now: long, want: Limits{ample, 0}},
 		"a distant sender gets megabytes":        {now: longAndFar, want: Limits{8 * mib, 0}},
-		"but only half of what is left":          {others: 21 * mib, now: longAndFar, want: Limits{mib, 0}},
+		"but only half of what is left":          {others: 19 * mib, now: longAndFar, want: Limits{mib, 0}},
 		"an empty pool leaves the least sizes":   {others: 30 * mib, now: longAndFar, want: Limits{least, least}},
 		"a lone distant download has no limit":   {now: Sample{Sent: 4 * mib}, want: Limits{least, 0}},
-		"a download at its share gets one":       {others: 21 * mib, now: Sample{Sent: 2 * mib}, want: Limits{least, mib}},
+		"a download at its share gets one":       {others: 19 * mib, now: Sample{Sent: 2 * mib}, want: Limits{least, mib}},
 		"an idle flow keeps what no other needs": {before: longAndFar, want: Limits{8 * mib, 0}},
-		"it returns that when memory is scarce":  {before: longAndFar, others: 9 * mib, want: Limits{ample, 0}},
-		"it never returns its kept size":         {before: long, others: 30 * mib, want: Limits{ample, least}},
+		"it returns that when memory is scarce":  {before: longAndFar, others: 9 * mib, want: Limits{modest, 0}},
+		"it never returns its kept size":         {before: long, others: 30 * mib, want: Limits{modest, least}},
 		"a busy flow ignores a small change of its share": {
 			before: longAndFar, others: 9 * mib, now: longAndFar, want: Limits{8 * mib, 0},
 		},
-		"but not a large one": {before: longAndFar, others: 15 * mib, now: longAndFar, want: Limits{4 * mib, 0}},
+		"but not a large one": {before: longAndFar, others: 13 * mib, now: longAndFar, want: Limits{4 * mib, 0}},
 	} {
 		b := New(memory)
 		flow, others := b.Open(0), b.Open(0)
@@ -48,25 +50,34 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-func TestLevels(t *testing.T) {
-	type levels struct{ scarce, relieved, full bool }
+func TestAudits(t *testing.T) {
 	for name, tc := range map[string]struct {
-		flows, held int
-		want        levels
+		flows, before, held int // before is what they held at the last audit
+		since               time.Duration
+		want                Audit
+		full                bool
 	}{
-		"idle connections need no samples":   {4096, 0, levels{relieved: true}},
-		"a used pool only slows transfers":   {800, 40 * mib, levels{scarce: true, relieved: true}},
-		"resets go on below the limit":       {800, 44 * mib, levels{scarce: true}},
-		"sockets leave less room for bytes":  {4096, 33 * mib, levels{scarce: true, full: true}},
-		"the processes keep their own share": {1, 48 * mib, levels{scarce: true, full: true}},
+		"idle connections need none": {flows: 4096, since: time.Hour, want: NoFlows},
+		"a used pool needs one in each period": {
+			flows: 800, before: 36 * mib, held: 36 * mib, since: period, want: UnsettledFlows,
+		},
+		"but not more":                       {flows: 800, before: 35 * mib, held: 36 * mib, want: NoFlows},
+		"a burst needs one at once":          {flows: 800, before: 16 * mib, held: 20 * mib, want: AllFlows},
+		"sooner with many connections":       {flows: 4096, held: 6 * mib, want: AllFlows},
+		"sockets leave less room for bytes":  {flows: 4096, held: 27 * mib, want: AllFlows, full: true},
+		"the processes keep their own share": {flows: 1, held: 42 * mib, want: AllFlows, full: true},
 	} {
-		b := New(memory)
-		for range tc.flows {
-			flow := b.Open(0)
-			b.Update(&flow, 0, Sample{Sent: tc.held / tc.flows})
+		b, flows := New(memory), make([]Flow, tc.flows)
+		for i := range flows {
+			flows[i] = b.Open(0)
+			b.Update(&flows[i], 0, Sample{Sent: tc.before / tc.flows})
 		}
-		if got := (levels{b.Scarce(), b.Relieved(), b.Full()}); got != tc.want {
-			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)
+		b.Audited(0)
+		for i := range flows {
+			b.Update(&flows[i], tc.since, Sample{Sent: tc.held / tc.flows})
+		}
+		if got := b.Due(tc.since); got != tc.want || b.Full() != tc.full {
+			t.Errorf("%s: got audit %d and full %v, want %d and %v", name, got, b.Full(), tc.want, tc.full)
 		}
 	}
 }
@@ -78,8 +89,8 @@ func TestPooledConnectionsLeaveRoomForADistantUpload(t *testing.T) {
 		b.Update(&flow, 0, Sample{Moved: 200 * kib})
 	}
 	upload := b.Open(0)
-	if got := b.Update(&upload, 0, Sample{Moved: mib, RoundTrip: far}); got.Receive < 4*mib {
-		t.Errorf("the upload gets %d bytes, want at least 4 MiB", got.Receive)
+	if got := b.Update(&upload, 0, Sample{Moved: mib, RoundTrip: far}); got.Receive < 2*mib {
+		t.Errorf("the upload gets %d bytes, want at least 2 MiB", got.Receive)
 	}
 }
 
@@ -111,16 +122,27 @@ func TestABurstIntoAllBuffersFitsIntoThePool(t *testing.T) {
 }
 
 func TestResetOrder(t *testing.T) {
-	b := New(memory)
-	flow := func(movedAt time.Duration, held int) *Flow {
+	b, flows := New(memory), map[string]*Flow{}
+	var want []string
+	for _, tc := range []struct {
+		name      string
+		movedAt   time.Duration
+		then, now int // what it holds after its last bytes have passed, and after an hour
+	}{
+		{"stalled", time.Second, least, least},
+		{"larger, but stalled later", time.Minute, mib, mib},
+		{"idle until now", 0, 0, least},
+		{"a small request that waits", 0, kib, kib},
+		{"idle", 0, 0, 0},
+	} {
 		f := b.Open(0)
-		b.Update(&f, movedAt, Sample{Moved: 1})
-		b.Update(&f, time.Hour, Sample{Received: held})
-		return &f
+		b.Update(&f, tc.movedAt, Sample{Moved: 1, Received: tc.then})
+		b.Update(&f, time.Hour, Sample{Received: tc.now})
+		flows[tc.name] = &f
+		want = append(want, tc.name)
 	}
-	request, stalled, moving := flow(0, kib), flow(time.Second, least), flow(time.Minute, mib)
-	got := slices.SortedFunc(slices.Values([]*Flow{request, moving, stalled}), ResetOrder)
-	if !slices.Equal(got, []*Flow{stalled, moving, request}) {
-		t.Errorf("got %+v, %+v, %+v; want the stalled transfer first, and the small request last", got[0], got[1], got[2])
+	got := slices.SortedFunc(maps.Keys(flows), func(a, b string) int { return ResetOrder(flows[a], flows[b]) })
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -9,7 +9,7 @@ type Flow struct {
 	kept int // size never falls below it
 	last Sample
 
-	movedAt     time.Duration // when its last bytes have passed
+	movedAt     time.Duration // when its last bytes have passed, or its first have arrived
 	periodStart time.Duration
 	moved       int // bytes in this period
 	movedBefore int // bytes in the period before
@@ -35,7 +35,7 @@ func (f *Flow) charge() int { return f.receiveCharge() + f.last.Sent }
 func (f *Flow) receiveCharge() int { return max(f.size-least, f.last.Received) }
 
 func (f *Flow) record(now time.Duration, s Sample) {
-	if periods := (now - f.periodStart) / (Period + 2*s.RoundTrip); periods > 0 {
+	if periods := (now - f.periodStart) / (period + 2*s.RoundTrip); periods > 0 {
 		f.movedBefore = 0
 		if periods == 1 {
 			f.movedBefore = f.moved
@@ -44,7 +44,8 @@ func (f *Flow) record(now time.Duration, s Sample) {
 		f.periodStart = now
 	}
 	f.moved += s.Moved
-	if s.Moved > 0 {
+	// Without wakes, the first bytes after an idle hour would look as if they had stalled for that hour.
+	if wakes := f.last.Received == 0 && s.Received > 0; wakes || s.Moved > 0 {
 		f.movedAt = now
 	}
 	f.last = s
@@ -59,4 +60,4 @@ func (f *Flow) wanted() int {
 }
 
 // borrows reports whether the transfer is worth a larger buffer than the flow can keep.
-func (f *Flow) borrows() bool { return f.last.RoundTrip >= distant || f.recent() >= ample }
+func (f *Flow) borrows() bool { return f.last.RoundTrip >= distant || f.recent() >= bulk }

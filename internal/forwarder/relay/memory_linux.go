@@ -2,6 +2,7 @@ package relay
 
 import (
 	"errors"
+	"iter"
 	"slices"
 	"time"
 
@@ -50,9 +51,8 @@ func (r *Relay) sample(from, to *stream) {
 	}
 	sample := budget.Sample{Moved: from.unbooked, RoundTrip: from.roundTrip}
 	from.unbooked = 0
-	if from.readable {
-		sample.Received, _ = tcpbuffer.Socket(from.socket).Held()
-	}
+	sample.Received, _ = tcpbuffer.Socket(from.socket).Held()
+	sample.Received += len(from.kept)
 	if to != nil {
 		_, sample.Sent = tcpbuffer.Socket(to.socket).Held()
 	}
@@ -73,53 +73,59 @@ func (r *Relay) sample(from, to *stream) {
 	}
 }
 
-// holder is a flow with bytes in its buffers.
-type holder struct {
+// direction is a flow with its sockets. to is nil while the connection waits.
+type direction struct {
 	*connection
-	flow *budget.Flow
+	from, to *stream
 }
 
-// freeMemory takes back what flows no longer use. As a last resort, it resets stalled transfers.
-func (r *Relay) freeMemory() {
-	full := r.budget.Full()
-	if due := r.budget.Scarce() && r.now >= r.sampleAt; !due && !full {
+func (r *Relay) directions() iter.Seq[direction] {
+	return func(yield func(direction) bool) {
+		for _, p := range r.ports {
+			for c := range p.each(introducing, queued, dialing) {
+				if !yield(direction{c, c.client, nil}) {
+					return
+				}
+			}
+			for c := range p.each(open, failing) {
+				if !yield(direction{c, c.client, c.server}) || !yield(direction{c, c.server, c.client}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// audit corrects the budget, and so takes back what flows no longer use.
+func (r *Relay) audit() {
+	due := r.budget.Due(r.now)
+	if due == budget.NoFlows {
 		return
 	}
-	r.sampleAt = r.now + budget.Period
-
-	var holders []holder
-	update := func(c *connection, from, to *stream) {
-		if !from.flow.Settled() {
-			r.sample(from, to)
-		}
-		if full && from.flow.Held() > 0 {
-			holders = append(holders, holder{c, &from.flow})
+	for d := range r.directions() {
+		if due == budget.AllFlows || !d.from.flow.Settled() {
+			r.sample(d.from, d.to)
 		}
 	}
-	for _, p := range r.ports {
-		for c := range p.each(introducing, queued, dialing) {
-			update(c, c.client, nil)
-		}
-		for c := range p.each(open, failing) {
-			update(c, c.client, c.server)
-			update(c, c.server, c.client)
-		}
+	if r.budget.Full() {
+		r.resetStalled()
 	}
-	r.resetStalled(holders)
+	r.budget.Audited(r.now)
 }
 
-func (r *Relay) resetStalled(holders []holder) {
-	slices.SortFunc(holders, func(a, b holder) int { return budget.ResetOrder(a.flow, b.flow) })
+// resetStalled is the last resort.
+func (r *Relay) resetStalled() {
+	order := func(a, b direction) int { return budget.ResetOrder(&a.from.flow, &b.from.flow) }
 	closed := map[*connection]bool{} // a connection can stall in both directions
-	for _, h := range holders {
-		if r.budget.Relieved() {
+	for _, d := range slices.SortedFunc(r.directions(), order) {
+		if onlyIdleOnesFollow := d.from.flow.Held() == 0; onlyIdleOnesFollow || !r.budget.Full() {
 			return
 		}
-		if !closed[h.connection] {
-			closed[h.connection] = true
-			h.port.stats.Stalled++
-			r.warn("connection reset", h.port, errMemory)
-			r.close(h.connection)
+		if !closed[d.connection] {
+			closed[d.connection] = true
+			d.port.stats.Stalled++
+			r.warn("connection reset", d.port, errMemory)
+			r.close(d.connection)
 		}
 	}
 }

@@ -57,7 +57,6 @@ type Relay struct {
 
 	now, lastClient time.Duration
 	tickAt          time.Duration
-	sampleAt        time.Duration            // see freeMemory
 	warnAt          map[string]time.Duration // by message, so that a frequent warning hides no other
 	stoppedAt       time.Duration            // when the relay stopped listening, or timing.Never
 }
@@ -146,7 +145,7 @@ func (r *Relay) Run(ctx context.Context) error {
 
 		r.sharePorts(ctx)
 		r.servePorts()
-		r.freeMemory()
+		r.audit()
 		r.report(ordered)
 	}
 	return nil
