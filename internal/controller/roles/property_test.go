@@ -33,7 +33,7 @@ type scenario struct {
 	kind                         string // of the Pods' owner
 	replicas, surge, unavailable int
 	ordered                      bool
-	unreadyFirst                 bool   // a Parallel StatefulSet replaces unready old Pods at once, as from Kubernetes 1.37
+	unreadyFirst                 bool   // a Parallel StatefulSet replaces unready old Pods at once (Kubernetes 1.37)
 	readiness                    string // active or gate; empty if standbys are Ready
 	sidecarAlone                 bool   // the app runs in all Pods, without podlease exec
 	minReady                     time.Duration
