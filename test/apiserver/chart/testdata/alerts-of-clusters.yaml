@@ -55,3 +55,32 @@ tests:
   - expr: group by (alertname, cluster) (max_over_time(ALERTS{alertstate="firing"}[1h]))
     eval_time: 9m
     exp_samples: []
+
+- name: the role moves between two clusters, and each holder fails
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{lock="shop/db",cluster="east",namespace="shop",pod="db-0"}', values: 1x4 0x4 1x4 0x4 1x4}
+  - {series: 'kube_pod_status_ready{condition="true",cluster="east",namespace="shop",pod="db-0"}', values: 0x4 1x4 0x4 1x4 0x4}
+  - {series: 'podlease_terms_ended_total{lock="shop/db",planned="false",cause="app-failed",cluster="east",namespace="shop",pod="db-0"}', values: 0x4 1x9 2x9}
+  - {series: 'podlease_is_active{lock="shop/db",cluster="west",namespace="shop",pod="db-0"}', values: 0x4 1x4 0x4 1x4 0x4}
+  - {series: 'kube_pod_status_ready{condition="true",cluster="west",namespace="shop",pod="db-0"}', values: 1x4 0x4 1x4 0x4 1x4}
+  - {series: 'podlease_terms_ended_total{lock="shop/db",planned="false",cause="app-failed",cluster="west",namespace="shop",pod="db-0"}', values: 0x9 1x9 2x4}
+  promql_expr_test:
+  - expr: group by (alertname) (ALERTS{alertstate="firing",lock="shop/db"})
+    eval_time: 12m
+    exp_samples:
+    - {labels: '{alertname="PodleaseActiveUnready"}', value: 1}
+    - {labels: '{alertname="PodleaseRoleKeepsMoving"}', value: 1}
+
+- name: a ready holder in another cluster hides no unready one
+  interval: 30s
+  input_series:
+  - {series: 'podlease_is_active{lock="shop/db",cluster="east",namespace="shop",pod="db-0"}', values: 1x24}
+  - {series: 'kube_pod_status_ready{condition="true",cluster="east",namespace="shop",pod="db-0"}', values: 0x24}
+  - {series: 'podlease_is_active{lock="shop/db",cluster="west",namespace="shop",pod="db-0"}', values: 1x24}
+  - {series: 'kube_pod_status_ready{condition="true",cluster="west",namespace="shop",pod="db-0"}', values: 1x24}
+  promql_expr_test:
+  - expr: group by (alertname) (ALERTS{alertstate="firing",lock="shop/db"})
+    eval_time: 12m
+    exp_samples:
+    - {labels: '{alertname="PodleaseActiveUnready"}', value: 1}
