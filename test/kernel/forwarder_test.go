@@ -42,12 +42,13 @@ func TestForwarder(t *testing.T) {
 			pauseAfter: mebibyte, viaStandby: true,
 		},
 		{name: "distant-downloads", clients: 40, request: request{Down: 4 * mebibyte}, roundTrip: 200 * ms},
-		{name: "paused-downloads", clients: 400, request: request{Down: 600_000, Paced: true}},
-		{name: "waiting-requests", clients: 600, request: request{Up: 100_000}, viaStandby: true, failOver: true},
+		{name: "paused-downloads", clients: 500, request: request{Down: 400_000, Paced: true}},
+		{name: "waiting-requests", clients: 1000, request: request{Up: 100_000}, viaStandby: true, failOver: true},
 		{name: "too-many-downloads", clients: 2000, request: request{Down: 150_000, Paced: true}, mayFail: 1400},
 		{name: "one-upload", clients: 1, request: request{Up: 64 * mebibyte}, roundTrip: 50 * ms, leastRate: 30},
 		{name: "one-download", clients: 1, request: request{Down: 64 * mebibyte}, roundTrip: 50 * ms, leastRate: 30},
 		{name: "one-of-many", clients: 1, request: request{Down: 64 * mebibyte}, used: 300, leastRate: 100},
+		{name: "replies", clients: 200, request: request{Down: 200_000}},
 	} {
 		t.Run(r.name, r.run)
 	}

@@ -40,7 +40,8 @@ var settings = sync.OnceValue(func() injection.Settings {
 	}
 	check(yaml.Unmarshal([]byte(read("/values.yaml")), &values))
 
-	s := injection.Settings{Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{redis.address(6379)}}}}
+	var s injection.Settings
+	s.Quorums = map[string]injection.QuorumSettings{"default": {Nodes: []string{redis.address(6379)}}}
 	s.Defaults = map[string]string{
 		annotations.Memory: values.Sidecar.Memory, annotations.ForwardMemory: values.Sidecar.ForwardMemory,
 	}
@@ -149,8 +150,8 @@ func (p *pod) start(name string, moreArgs ...string) *container {
 
 	cgroup := must(os.Open(c.cgroup))
 	defer cgroup.Close()
-	enter := []string{"sh", "-c", `busybox mount -t proc proc /proc && exec busybox nsenter -F -S 65532 -G 65532 -- "$@"`, "sh"}
-	cmd := exec.Command("busybox", slices.Concat(enter, spec.Command, spec.Args, moreArgs)...)
+	const enter = `busybox mount -t proc proc /proc && exec busybox nsenter -F -S 65532 -G 65532 -- "$@"`
+	cmd := exec.Command("busybox", slices.Concat([]string{"sh", "-c", enter, "sh"}, spec.Command, spec.Args, moreArgs)...)
 	cmd.Env = p.environment(spec)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		UseCgroupFD: true, CgroupFD: int(cgroup.Fd()), Cloneflags: unix.CLONE_NEWPID, Unshareflags: unix.CLONE_NEWNS,

@@ -17,11 +17,14 @@ const (
 // jumbo frames, each would wait for a timer.
 const maxSegment = Least / 4
 
+// firstWindow is the largest window of a handshake.
+const firstWindow = 64 << 10
+
 // Socket is the file descriptor of a TCP socket.
 type Socket int
 
 // Prepare lets connections begin with the smallest receive buffer. Call it before the handshake, on
-// a listener or a new socket, and call Hold afterwards.
+// a listener or a new socket, and call LimitReceive afterwards.
 func (s Socket) Prepare() {
 	_ = unix.SetsockoptInt(int(s), unix.IPPROTO_TCP, unix.TCP_MAXSEG, maxSegment)
 	// A buffer that stayed locked in the handshake would limit the window to 64 KiB for good.
@@ -31,26 +34,23 @@ func (s Socket) Prepare() {
 	}
 }
 
-// Hold keeps the kernel from enlarging the receive buffer of a new connection.
-func (s Socket) Hold() { s.set(unix.SO_BUF_LOCK, receiveLock) }
-
 // LimitReceive gives the receive buffer this size, as far as the kernel allows. A smaller size frees
 // no bytes, and the kernel may drop those that it has already invited, so that the sender repeats them.
 func (s Socket) LimitReceive(size int) {
+	locks, canUnlock := s.get(unix.SO_BUF_LOCK)
+	if !canUnlock {
+		size = max(size, firstWindow) // Prepare had no effect, so the handshake has invited that much
+	}
 	s.set(unix.SO_RCVBUF, size/2) // the kernel doubles it
-	if got, _ := s.get(unix.SO_RCVBUF); got < size {
-		s.stretch(size)
+	if got, _ := s.get(unix.SO_RCVBUF); got < size && canUnlock {
+		s.stretch(size, locks|receiveLock)
 	}
 	_ = unix.SetsockoptInt(int(s), unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, size)
 }
 
 // stretch enlarges the receive buffer beyond net.core.rmem_max, which often allows only 416 KiB. The
 // kernel makes room for a low-water mark, within the net.ipv4.tcp_rmem that applies to all sockets.
-func (s Socket) stretch(size int) {
-	locks, canUnlock := s.get(unix.SO_BUF_LOCK)
-	if !canUnlock {
-		return
-	}
+func (s Socket) stretch(size, locks int) {
 	for mark := size / 2; mark >= Least; mark /= 2 {
 		s.set(unix.SO_BUF_LOCK, locks&^receiveLock)
 		s.set(unix.SO_RCVLOWAT, mark)
@@ -82,8 +82,11 @@ func (s Socket) FreeSend() {
 func (s Socket) Held() (received, sent int) {
 	var info [unix.SK_MEMINFO_VARS]uint32
 	size := uint32(unsafe.Sizeof(info))
-	_, _, _ = unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(s), unix.SOL_SOCKET, unix.SO_MEMINFO,
+	_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(s), unix.SOL_SOCKET, unix.SO_MEMINFO,
 		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	if errno != 0 {
+		return 0, 0
+	}
 	return inPages(info[unix.SK_MEMINFO_RMEM_ALLOC]), inPages(info[unix.SK_MEMINFO_WMEM_QUEUED])
 }
 

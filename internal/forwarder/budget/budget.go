@@ -103,9 +103,27 @@ func (b *Budget) Audited(now time.Duration) {
 }
 
 // Open returns a new flow.
-func (b *Budget) Open(now time.Duration) Flow {
+func (b *Budget) Open() Flow {
 	b.flows++
-	return Flow{size: least, kept: least, movedAt: now}
+	return Flow{size: least, kept: least}
+}
+
+// Welcome lets a new flow keep a modest buffer before it has bytes, while few flows keep one. It
+// returns the size of the receive buffer. A sender that closes with unread bytes loses all that it
+// could not send at once, such as the error page for a refused upload.
+func (b *Budget) Welcome(f *Flow) int {
+	if plenty := b.kept < b.pool()/4 && !b.scarce(); plenty {
+		b.kept += modest - f.kept
+		f.kept = modest
+		b.resize(f, modest)
+	}
+	return f.size
+}
+
+func (b *Budget) resize(f *Flow, size int) {
+	b.used -= f.charge()
+	f.size = size
+	b.used += f.charge()
 }
 
 // Close frees all memory of a flow.
@@ -128,12 +146,8 @@ func (b *Budget) Update(f *Flow, now time.Duration, s Sample) Limits {
 	b.used += f.charge()
 
 	b.keep(f)
-	size := b.receiveSize(f)
-	b.used -= f.charge()
-	f.size = size
-	b.used += f.charge()
-
-	return Limits{Receive: size, Send: b.sendSize(f)}
+	b.resize(f, b.receiveSize(f))
+	return Limits{Receive: f.size, Send: b.sendSize(f)}
 }
 
 // keep raises the size that a flow keeps until it closes. A receive buffer that shrinks can cost the
@@ -178,5 +192,5 @@ func step(size int) int { return 1 << (bits.Len(uint(max(size, least))) - 1) }
 // all transfers, however long it has waited, and a flow without bytes comes last.
 func ResetOrder(a, b *Flow) int {
 	const small = least * 3 / 4
-	return cmp.Or(cmp.Compare(min(b.Held(), small), min(a.Held(), small)), cmp.Compare(a.movedAt, b.movedAt))
+	return cmp.Or(cmp.Compare(min(b.Held(), small), min(a.Held(), small)), cmp.Compare(a.stallsAt, b.stallsAt))
 }

@@ -41,7 +41,7 @@ func TestLimits(t *testing.T) {
 		"but not a large one": {before: longAndFar, others: 13 * mib, now: longAndFar, want: Limits{4 * mib, 0}},
 	} {
 		b := New(memory)
-		flow, others := b.Open(0), b.Open(0)
+		flow, others := b.Open(), b.Open()
 		b.Update(&flow, 0, tc.before)
 		b.Update(&others, 0, Sample{Sent: tc.others})
 		if got := b.Update(&flow, time.Second, tc.now); got != tc.want {
@@ -69,7 +69,7 @@ func TestAudits(t *testing.T) {
 	} {
 		b, flows := New(memory), make([]Flow, tc.flows)
 		for i := range flows {
-			flows[i] = b.Open(0)
+			flows[i] = b.Open()
 			b.Update(&flows[i], 0, Sample{Sent: tc.before / tc.flows})
 		}
 		b.Audited(0)
@@ -85,10 +85,10 @@ func TestAudits(t *testing.T) {
 func TestPooledConnectionsLeaveRoomForADistantUpload(t *testing.T) {
 	b := New(memory)
 	for range 600 {
-		flow := b.Open(0)
+		flow := b.Open()
 		b.Update(&flow, 0, Sample{Moved: 200 * kib})
 	}
-	upload := b.Open(0)
+	upload := b.Open()
 	if got := b.Update(&upload, 0, Sample{Moved: mib, RoundTrip: far}); got.Receive < 2*mib {
 		t.Errorf("the upload gets %d bytes, want at least 2 MiB", got.Receive)
 	}
@@ -98,10 +98,12 @@ func TestABurstIntoAllBuffersFitsIntoThePool(t *testing.T) {
 	for seed := range uint64(20) {
 		random, b, now := rand.New(rand.NewPCG(seed, 0)), New(memory), time.Duration(0)
 		flows := make([]Flow, 1+random.IntN(1000))
-		for i := range flows {
-			flows[i] = b.Open(now)
-		}
 		granted, sum := make([]int, len(flows)), 0
+		for i := range flows {
+			flows[i] = b.Open()
+			granted[i] = b.Welcome(&flows[i]) - least
+			sum += granted[i]
+		}
 		for range 5000 {
 			now += time.Duration(random.IntN(3)) * time.Millisecond
 			i := random.IntN(len(flows))
@@ -131,16 +133,23 @@ func TestResetOrder(t *testing.T) {
 	}{
 		{"stalled", time.Second, least, least},
 		{"larger, but stalled later", time.Minute, mib, mib},
+		{"began a moment ago", time.Hour - period, least, least},
 		{"idle until now", 0, 0, least},
 		{"a small request that waits", 0, kib, kib},
 		{"idle", 0, 0, 0},
 	} {
-		f := b.Open(0)
+		f := b.Open()
 		b.Update(&f, tc.movedAt, Sample{Moved: 1, Received: tc.then})
 		b.Update(&f, time.Hour, Sample{Received: tc.now})
 		flows[tc.name] = &f
 		want = append(want, tc.name)
 	}
+	moving := b.Open()
+	b.Update(&moving, 0, Sample{Moved: 1, Received: least})
+	b.Update(&moving, time.Hour, Sample{Moved: 1, Received: least})
+	flows["slow for an hour"] = &moving
+	want = slices.Insert(want, 2, "slow for an hour")
+
 	got := slices.SortedFunc(maps.Keys(flows), func(a, b string) int { return ResetOrder(flows[a], flows[b]) })
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -9,7 +9,7 @@ type Flow struct {
 	kept int // size never falls below it
 	last Sample
 
-	movedAt     time.Duration // when its last bytes have passed, or its first have arrived
+	stallsAt    time.Duration // from then on, its bytes count as stalled
 	periodStart time.Duration
 	moved       int // bytes in this period
 	movedBefore int // bytes in the period before
@@ -44,9 +44,16 @@ func (f *Flow) record(now time.Duration, s Sample) {
 		f.periodStart = now
 	}
 	f.moved += s.Moved
+
 	// Without wakes, the first bytes after an idle hour would look as if they had stalled for that hour.
-	if wakes := f.last.Received == 0 && s.Received > 0; wakes || s.Moved > 0 {
-		f.movedAt = now
+	wakes := f.last.Received == 0 && s.Received > 0
+	switch {
+	case f.Held() == 0:
+		// In a burst, all flows have just moved. Without this lead, a new request would be reset as
+		// likely as the transfers that fill the memory.
+		f.stallsAt = now + time.Second
+	case wakes, s.Moved > 0:
+		f.stallsAt = max(f.stallsAt, now)
 	}
 	f.last = s
 }

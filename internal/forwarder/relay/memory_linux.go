@@ -23,8 +23,17 @@ type account struct {
 }
 
 func (r *Relay) newStream(s socket) *stream {
-	tcpbuffer.Socket(s).Hold()
-	return &stream{socket: s, account: account{flow: r.budget.Open(r.now)}}
+	opened := &stream{socket: s, account: account{flow: r.budget.Open()}}
+	opened.limitReceive(r.budget.Welcome(&opened.flow))
+	return opened
+}
+
+// limitReceive makes system calls only for a change.
+func (s *stream) limitReceive(size int) {
+	if size != s.limits.Receive {
+		s.limits.Receive = size
+		tcpbuffer.Socket(s.socket).LimitReceive(size)
+	}
 }
 
 func (r *Relay) closeStream(s *stream) {
@@ -58,10 +67,7 @@ func (r *Relay) sample(from, to *stream) {
 	}
 
 	limits := r.budget.Update(&from.flow, r.now, sample)
-	if limits.Receive != from.limits.Receive {
-		from.limits.Receive = limits.Receive
-		tcpbuffer.Socket(from.socket).LimitReceive(limits.Receive)
-	}
+	from.limitReceive(limits.Receive)
 	if to == nil || limits.Send == from.limits.Send {
 		return
 	}

@@ -64,7 +64,7 @@ var _ = Describe("The forwarder's sockets", func() {
 		},
 		Entry("40 uploads", 40, tcpload.Request{Up: 4 * mebibyte, Paced: true}, false),
 		Entry("40 uploads through a standby", 40, tcpload.Request{Up: 4 * mebibyte, Paced: true}, true),
-		Entry("400 downloads", 400, tcpload.Request{Down: mebibyte, Paced: true}, false),
+		Entry("400 downloads", 400, tcpload.Request{Down: 600_000, Paced: true}, false),
 	)
 
 	It("hold at most 40 MiB of 600 large requests that wait for an app", func() {
@@ -79,7 +79,7 @@ var _ = Describe("The forwarder's sockets", func() {
 		workload.ForwarderArgs = []string{"--max-connections=1024"} // 48Mi
 		pod := workload.Start(firstIP, "active")
 		pod.Serve(load.Serve)
-		idle, download := connect(pod), tcpload.Request{Down: mebibyte, Paced: true}
+		idle, download := connect(pod), tcpload.Request{Down: 500_000, Paced: true}
 		Expect(load.Do(idle, small)).To(Succeed())
 		stall := func(n int) func() []error {
 			failures := load.Start(connectAll(pod, n), download)

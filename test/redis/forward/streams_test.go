@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/podlease/podlease/internal/forwarder/relay"
+	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/forwardtest"
 	"github.com/podlease/podlease/internal/testkit/need"
 
@@ -117,6 +118,22 @@ var _ = Describe("A connection", func() {
 			_ = conn.Close()
 		})
 		expectReset(expectText(send(connect(standby), "upload"), "too large"))
+	})
+
+	It("passes on a whole error page of an app that closes with unread bytes", func() {
+		pod, page := workload.Start(firstIP, "active"), strings.Repeat("x", 30_000)
+		accepted := make(chan *net.TCPConn, 1)
+		pod.Serve(func(conn *net.TCPConn) { accepted <- conn })
+		conn := send(connect(pod), "upload")
+		var atApp *net.TCPConn
+		Eventually(accepted).Should(Receive(&atApp))
+		expectText(atApp, "u")
+
+		worker := pod.Worker()
+		Expect(child.Freeze(worker)).To(Succeed()) // the app is faster
+		Expect(send(atApp, page).Close()).To(Succeed())
+		Expect(worker.Signal(syscall.SIGCONT)).To(Succeed())
+		expectText(conn, page)
 	})
 
 	It("resets a client that only writes, after the app has answered and closed", func() {
