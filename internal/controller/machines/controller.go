@@ -16,6 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
@@ -59,7 +61,16 @@ func (c *Controller) SetupWithManager(mgr ctrl.Manager) error {
 	return builder.TypedControllerManagedBy[string](mgr).Named("machines").
 		WithOptions(controller.TypedOptions[string]{MaxConcurrentReconciles: workers}).
 		WatchesRawSource(source.TypedFunc[string](c.scan)).
+		Watches(&corev1.Pod{}, handler.TypedFuncs[client.Object, string]{UpdateFunc: c.observe}).
 		Complete(reconcile.TypedFunc[string](c.reconcile))
+}
+
+// observe notes the marks of all replicas, and queues nothing. A kubelet that lives can undo a mark
+// between two checks, and a replica that had missed it would mark the Pod again.
+func (c *Controller) observe(_ context.Context, e event.UpdateEvent, _ workqueue.TypedRateLimitingInterface[string]) {
+	if pod, ok := e.ObjectNew.(*corev1.Pod); ok && marked(pod) {
+		c.leases.noteMark(pod.Spec.NodeName, pod.UID)
+	}
 }
 
 func (c *Controller) scan(ctx context.Context, queue workqueue.TypedRateLimitingInterface[string]) error {
@@ -97,8 +108,7 @@ func (c *Controller) reconcile(ctx context.Context, node string) (ctrl.Result, e
 }
 
 // markable returns the Pods of a machine that the controller would mark, judged by the cache alone.
-// waiting means that another Pod may follow, for example after a fail-over. It also notes the marks
-// that it finds.
+// waiting means that another Pod may follow, for example after a fail-over.
 func (c *Controller) markable(ctx context.Context, node string) (pods []*corev1.Pod, waiting bool, err error) {
 	list := &corev1.PodList{}
 	if err := c.Cached.List(ctx, list, podcache.OnNode(node), client.UnsafeDisableDeepCopy); err != nil {
@@ -106,9 +116,6 @@ func (c *Controller) markable(ctx context.Context, node string) (pods []*corev1.
 	}
 	for i := range list.Items {
 		pod := &list.Items[i]
-		if marked(pod) { // perhaps by another replica; otherwise this one would undo the kubelet's correction
-			c.leases.noteMark(node, pod.UID)
-		}
 		if !c.candidate(pod).suspect() {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -26,8 +27,11 @@ func TestTheKubeletsCorrectionOfAnotherReplicasMarkStands(t *testing.T) {
 	pod := newWorld().pods["b"]
 	c := &Controller{Cached: onePod{pod: pod}, RoleLabel: annotations.Role}
 	c.leases.record("b", heartbeat{at: time.Now().Add(-time.Hour), duration: time.Hour})
-	suspects := func(ready corev1.ConditionStatus, reason string) bool {
+	update := func(ready corev1.ConditionStatus, reason string) {
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready, Reason: reason}}
+		c.observe(t.Context(), event.UpdateEvent{ObjectNew: pod}, nil)
+	}
+	suspects := func() bool {
 		pods, waiting, err := c.markable(t.Context(), "b")
 		if err != nil {
 			t.Fatal(err)
@@ -35,13 +39,13 @@ func TestTheKubeletsCorrectionOfAnotherReplicasMarkStands(t *testing.T) {
 		return waiting || len(pods) > 0
 	}
 
-	if !suspects(corev1.ConditionTrue, "") {
+	update(corev1.ConditionTrue, "")
+	if !suspects() {
 		t.Fatal("a Ready Pod of a silent machine is no suspect")
 	}
-	if suspects(corev1.ConditionFalse, annotations.MachineSilent) {
-		t.Error("the replica would repeat the mark of another one")
-	}
-	if suspects(corev1.ConditionTrue, "") {
+	update(corev1.ConditionFalse, annotations.MachineSilent)
+	update(corev1.ConditionTrue, "") // before this replica's next check
+	if suspects() {
 		t.Error("the replica would mark a Pod that its kubelet has made Ready again")
 	}
 }
