@@ -79,7 +79,7 @@ var _ = add(
 		},
 	},
 	row{
-		name: "forward-grpc-without-pause-retries", event: "the same with a keepalive and retries",
+		name: "forward-grpc-without-pause-retries", event: "rollout under overlapping calls, with retries",
 		manifest: "grpc.yaml", controlPatches: []string{sleepHook}, do: restart,
 		client: repeatedCalls, bound: oneAfterAnother,
 		keepalive: &http.HTTP2Config{SendPingTimeout: 5 * time.Minute, PingTimeout: 15 * time.Second},
