@@ -50,9 +50,7 @@ func (w Workload) lockNeverFree(c Cluster) []podplan.Finding {
 
 // staysRunning reports whether a Pod belongs to a workload that never completes.
 func staysRunning(pod corev1.Pod) bool {
-	owner := podview.Owner(&pod)
-	ownedBy := func(kind string) bool { return owner != nil && podview.IsKind(owner, "apps", kind) }
-	return pod.DeletionTimestamp == nil && slices.ContainsFunc([]string{"ReplicaSet", "StatefulSet", "DaemonSet"}, ownedBy)
+	return pod.DeletionTimestamp == nil && podview.SetKind(&pod) != ""
 }
 
 // blocksCronJobs is lockNeverFree for a caller that checks only the other workload.

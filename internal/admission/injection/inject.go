@@ -118,16 +118,9 @@ func (i *injector) addGates() {
 	}
 	// A standby is Ready although it does not run the command. Without this gate, a rollout would
 	// not notice that the new revision's command fails.
-	if i.Exec && i.ownedBy("ReplicaSet", "StatefulSet", "DaemonSet") {
+	if i.Exec && podview.SetKind(i.Pod) != "" {
 		i.addGate(annotations.CommandWorks)
 	}
-}
-
-// ownedBy reports whether the Pod's owner has one of these kinds of the API group apps.
-func (i *injector) ownedBy(kinds ...string) bool {
-	owner := podview.Owner(i.Pod)
-	ownerIs := func(kind string) bool { return podview.IsKind(owner, "apps", kind) }
-	return owner != nil && slices.ContainsFunc(kinds, ownerIs)
 }
 
 func (i *injector) addGate(condition corev1.PodConditionType) {

@@ -54,7 +54,7 @@ func (i *injector) wrapProbes() {
 // even if that Pod only starts its command again after a failed trial.
 func (i *injector) stayReadyDuringStart() {
 	for _, c := range i.ownContainers() {
-		if i.ownedBy("DaemonSet") && wrapped(c.ReadinessProbe) {
+		if podview.SetKind(i.Pod) == "DaemonSet" && wrapped(c.ReadinessProbe) {
 			defaultVariable(c, variables.StartLimit, min(podplan.StartLimit(i.Pod), 24*time.Hour).String())
 		}
 	}

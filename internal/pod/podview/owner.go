@@ -43,6 +43,18 @@ func OwningJob(pod *corev1.Pod) string {
 	return ""
 }
 
+// SetKind returns the kind of the Pod's owner if that is a ReplicaSet, StatefulSet or DaemonSet.
+// For any other Pod, it returns "".
+func SetKind(pod *corev1.Pod) string {
+	owner := Owner(pod)
+	for _, kind := range []string{"ReplicaSet", "StatefulSet", "DaemonSet"} {
+		if owner != nil && IsKind(owner, "apps", kind) {
+			return kind
+		}
+	}
+	return ""
+}
+
 // IsKind reports whether an owner has this API group and kind.
 func IsKind(o *metav1.OwnerReference, group, kind string) bool {
 	gv, err := schema.ParseGroupVersion(o.APIVersion)
