@@ -35,6 +35,13 @@ const (
 	maxHeaderBytes     = 16 << 10
 )
 
+// port says how a server listens.
+type port struct {
+	name, address string
+	connections   int
+	tls           *tls.Config // nil for plain HTTP
+}
+
 // addServers adds the servers for webhooks and metrics. It does not use the servers of
 // controller-runtime, because they do not limit their connections.
 func (a *app) addServers() error {
@@ -47,16 +54,15 @@ func (a *app) addServers() error {
 		all := prometheus.Gatherers{metrics.Registry, a.term.Load().metrics}
 		promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
+	secure := &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: a.renewer.GetCertificate}
 	return errors.Join(
-		a.addServer("webhook", a.WebhookListen, hooks, &tls.Config{
-			MinVersion: tls.VersionTLS13, GetCertificate: a.renewer.GetCertificate,
-		}),
-		a.addServer("metrics", a.MetricsListen, metricsMux, nil),
+		a.addServer(port{name: "webhook", address: a.WebhookListen, connections: webhookConnections, tls: secure}, hooks),
+		a.addServer(port{name: "metrics", address: a.MetricsListen, connections: otherConnections}, metricsMux),
 	)
 }
 
-func (a *app) addServer(name, address string, handler http.Handler, certificate *tls.Config) error {
-	server, err := a.newServer(name, address, handler, certificate)
+func (a *app) addServer(p port, handler http.Handler) error {
+	server, err := a.newServer(p, handler)
 	if err != nil {
 		return err
 	}
@@ -65,7 +71,7 @@ func (a *app) addServer(name, address string, handler http.Handler, certificate 
 
 // serveHealth answers the kubelet before the manager exists, because that needs the API server.
 func (a *app) serveHealth(ctx context.Context) (stop func(), err error) {
-	server, err := a.newServer("health", a.HealthListen, a.health(), nil)
+	server, err := a.newServer(port{name: "health", address: a.HealthListen, connections: otherConnections}, a.health())
 	if err != nil {
 		return nil, err
 	}
@@ -78,18 +84,17 @@ func (a *app) serveHealth(ctx context.Context) (stop func(), err error) {
 	return stop, nil
 }
 
-func (a *app) newServer(name, address string, handler http.Handler, certificate *tls.Config) (*manager.Server, error) {
-	ln, err := connlimit.Listen(context.Background(), address)
+func (a *app) newServer(p port, handler http.Handler) (*manager.Server, error) {
+	ln, err := connlimit.Listen(context.Background(), p.address)
 	if err != nil {
-		return nil, fmt.Errorf("--%s-listen %q: %w: choose another address", name, address, err)
+		return nil, fmt.Errorf("--%s-listen %q: %w: choose another address", p.name, p.address, err)
 	}
-	if isWebhook := certificate != nil; isWebhook {
-		ln = tls.NewListener(connlimit.New(ln, webhookConnections), certificate)
-	} else {
-		ln = connlimit.New(ln, otherConnections)
+	ln = connlimit.New(ln, p.connections)
+	if p.tls != nil {
+		ln = tls.NewListener(ln, p.tls)
 	}
 	return &manager.Server{
-		Name:     name,
+		Name:     p.name,
 		Listener: ln,
 		Server: &http.Server{
 			Handler:     handler,
@@ -97,7 +102,7 @@ func (a *app) newServer(name, address string, handler http.Handler, certificate 
 			ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 			MaxHeaderBytes: maxHeaderBytes,
 			// The level is debug, because clients can cause one log line for each connection.
-			ErrorLog: slog.NewLogLogger(logr.ToSlogHandler(a.log.V(1).WithName(name)), slog.LevelInfo),
+			ErrorLog: slog.NewLogLogger(logr.ToSlogHandler(a.log.V(1).WithName(p.name)), slog.LevelInfo),
 		},
 		ShutdownTimeout: new(shutdownTimeout),
 	}, nil
