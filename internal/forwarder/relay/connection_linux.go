@@ -74,7 +74,7 @@ func (r *Relay) advance(c *connection) {
 	case c.client.aborted():
 		c.port.stats.Abandoned++
 		if c.port.failure != nil {
-			r.warn("a client or a standby has stopped waiting", c.port, c.port.failure)
+			r.warn(abandoned, c.port, c.port.failure)
 		}
 		r.close(c)
 	case c.phase == dialing:

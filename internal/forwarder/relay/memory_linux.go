@@ -130,7 +130,7 @@ func (r *Relay) resetStalled() {
 		if !closed[d.connection] {
 			closed[d.connection] = true
 			d.port.stats.Stalled++
-			r.warn("connection reset", d.port, errMemory)
+			r.warn(stalled, d.port, errMemory)
 			r.close(d.connection)
 		}
 	}

@@ -69,7 +69,7 @@ func (r *Relay) accept(l listener) (more bool) {
 		case errors.Is(err, unix.EAGAIN):
 			return false
 		case !errors.Is(err, unix.ECONNABORTED):
-			r.warn("connection not accepted: the forwarder tries again", l.port, err)
+			r.warn(notAccepted, l.port, err)
 			r.acceptFailed = true
 			return false
 		}
@@ -88,7 +88,7 @@ func (r *Relay) admit(l listener, s socket) {
 		}
 		s.reset()
 		l.port.stats.OverLimit++
-		r.warn("connection refused", l.port, errLimit)
+		r.warn(overLimit, l.port, errLimit)
 		return
 	}
 
@@ -101,7 +101,7 @@ func (r *Relay) admit(l listener, s socket) {
 	}
 
 	if err := r.watch(c, c.client); err != nil {
-		r.warn("connection refused", l.port, err)
+		r.warn(notWatched, l.port, err)
 		r.close(c)
 	}
 }
@@ -158,7 +158,7 @@ func (r *Relay) expire(p *port) {
 			break
 		}
 		p.stats.TimedOut++
-		r.warn("connection reset after podlease.io/forward-wait (--max-wait)", p, cmp.Or(p.failure, errNoRoute))
+		r.warn(waitedTooLong, p, cmp.Or(p.failure, errNoRoute))
 		r.close(c)
 	}
 

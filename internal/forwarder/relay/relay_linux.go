@@ -23,8 +23,6 @@ const (
 	tick = 20 * time.Millisecond
 	// hangLimit is how long the loop may stand still before the kernel kills the process.
 	hangLimit = 10 * time.Second
-	// warnInterval keeps clients from flooding the log.
-	warnInterval = 10 * time.Second
 )
 
 // Relay forwards the connections of all ports. It owns its process: the kernel kills the process if
@@ -57,8 +55,8 @@ type Relay struct {
 
 	now, lastClient time.Duration
 	tickAt          time.Duration
-	warnAt          map[string]time.Duration // by message, so that a frequent warning hides no other
-	stoppedAt       time.Duration            // when the relay stopped listening, or timing.Never
+	warnAt          [warnings]time.Duration // by kind, so that a frequent warning hides no other
+	stoppedAt       time.Duration           // when the relay stopped listening, or timing.Never
 }
 
 // New returns a relay. Its sockets from Listen have the descriptors from firstListener on: for each
@@ -68,7 +66,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 		Reports: protocol.NewMailbox[protocol.Report](), orders: protocol.NewMailbox[protocol.Order](),
 		cfg: cfg, log: log, buffers: newBuffers(), stateMachine: routing.New(cfg.PodIP, cfg.MaxWait),
 		stoppedAt: timing.Never, served: make(chan string, spec.MaxPorts),
-		budget: budget.New(cfg.Memory), warnAt: map[string]time.Duration{},
+		budget: budget.New(cfg.Memory),
 	}
 
 	var err error
@@ -244,11 +242,4 @@ func (r *Relay) report(ordered bool) {
 		r.reported.Ports = append(r.reported.Ports, p.stats)
 	}
 	r.Reports.Put(r.reported)
-}
-
-func (r *Relay) warn(message string, p *port, err error) {
-	if r.now >= r.warnAt[message] {
-		r.warnAt[message] = r.now + warnInterval
-		r.log.Error(err, message, "port", p.Name, "ip", r.decision.Route.IP, "peerPort", p.Peer, "appPort", p.App)
-	}
 }
