@@ -1,13 +1,15 @@
 // Package budget divides the forwarder's memory among the kernel's TCP buffers. It only decides:
 // package relay measures the sockets, and applies the limits.
 //
-// There is one rule: a buffer may take half of what all others have left of a pool. So one transfer
+// The main rule: a buffer may take half of what all others have left of a pool. So one transfer
 // runs at full speed, many slow each other down, and no burst can overdraw the pool. A send buffer
 // counts with its content, because only the relay fills it. A receive buffer counts with its size,
 // because a sender can fill it faster than the relay could react.
 //
+// A receive buffer that shrinks can lose packets, so each flow keeps a part of its size until it closes.
+//
 // Even with an empty pool, each buffer has the size tcpbuffer.Least. The rest of the memory is
-// for those. Only if they fill it does the relay reset connections.
+// for those. Only if they fill it does the relay reset connections, in ResetOrder.
 package budget
 
 import (
@@ -102,22 +104,18 @@ func (b *Budget) Audited(now time.Duration) {
 	b.auditedUse = b.used
 }
 
-// Open returns a new flow.
+// Open returns a new flow. While few flows keep a modest buffer, it gets one before it has bytes.
+// A sender that closes with unread bytes loses all that it could not send at once, such as the error
+// page for a refused upload.
 func (b *Budget) Open() Flow {
 	b.flows++
-	return Flow{size: least, kept: least}
-}
-
-// Welcome lets a new flow keep a modest buffer before it has bytes, while few flows keep one. It
-// returns the size of the receive buffer. A sender that closes with unread bytes loses all that it
-// could not send at once, such as the error page for a refused upload.
-func (b *Budget) Welcome(f *Flow) int {
+	f := Flow{size: least, kept: least}
 	if plenty := b.kept < b.pool()/4 && !b.scarce(); plenty {
 		b.kept += modest - f.kept
 		f.kept = modest
-		b.resize(f, modest)
+		b.resize(&f, modest)
 	}
-	return f.size
+	return f
 }
 
 func (b *Budget) resize(f *Flow, size int) {

@@ -14,6 +14,12 @@ const (
 	far      = 50 * time.Millisecond
 )
 
+// openLeast returns a flow as Open does beside many others.
+func (b *Budget) openLeast() Flow {
+	b.flows++
+	return Flow{size: least, kept: least}
+}
+
 func TestLimits(t *testing.T) {
 	long, longAndFar := Sample{Moved: 4 * mib}, Sample{Moved: 4 * mib, RoundTrip: far}
 	for name, tc := range map[string]struct {
@@ -41,7 +47,7 @@ func TestLimits(t *testing.T) {
 		"but not a large one": {before: longAndFar, others: 13 * mib, now: longAndFar, want: Limits{4 * mib, 0}},
 	} {
 		b := New(memory)
-		flow, others := b.Open(), b.Open()
+		flow, others := b.openLeast(), b.openLeast()
 		b.Update(&flow, 0, tc.before)
 		b.Update(&others, 0, Sample{Sent: tc.others})
 		if got := b.Update(&flow, time.Second, tc.now); got != tc.want {
@@ -69,7 +75,7 @@ func TestAudits(t *testing.T) {
 	} {
 		b, flows := New(memory), make([]Flow, tc.flows)
 		for i := range flows {
-			flows[i] = b.Open()
+			flows[i] = b.openLeast()
 			b.Update(&flows[i], 0, Sample{Sent: tc.before / tc.flows})
 		}
 		b.Audited(0)
@@ -101,7 +107,7 @@ func TestABurstIntoAllBuffersFitsIntoThePool(t *testing.T) {
 		granted, sum := make([]int, len(flows)), 0
 		for i := range flows {
 			flows[i] = b.Open()
-			granted[i] = b.Welcome(&flows[i]) - least
+			granted[i] = flows[i].Size() - least
 			sum += granted[i]
 		}
 		for range 5000 {

@@ -22,6 +22,9 @@ type Sample struct {
 	RoundTrip      time.Duration // to the sender
 }
 
+// Size returns the size that the receive buffer must have.
+func (f *Flow) Size() int { return f.size }
+
 // Held returns the memory in both buffers at the last sample.
 func (f *Flow) Held() int { return f.last.Received + f.last.Sent }
 

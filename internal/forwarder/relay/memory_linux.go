@@ -24,7 +24,7 @@ type account struct {
 
 func (r *Relay) newStream(s socket) *stream {
 	opened := &stream{socket: s, account: account{flow: r.budget.Open()}}
-	opened.limitReceive(r.budget.Welcome(&opened.flow))
+	opened.limitReceive(opened.flow.Size())
 	return opened
 }
 
