@@ -87,13 +87,7 @@ func (s Socket) Held() (received, sent int) {
 	if errno != 0 {
 		return 0, 0
 	}
-	return inPages(info[unix.SK_MEMINFO_RMEM_ALLOC]), inPages(info[unix.SK_MEMINFO_WMEM_QUEUED])
-}
-
-// inPages rounds up as the kernel does when it charges a socket.
-func inPages(bytes uint32) int {
-	page := unix.Getpagesize()
-	return (int(bytes) + page - 1) / page * page
+	return int(info[unix.SK_MEMINFO_RMEM_ALLOC]), int(info[unix.SK_MEMINFO_WMEM_QUEUED])
 }
 
 func (s Socket) set(option, value int) {

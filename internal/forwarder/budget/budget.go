@@ -42,6 +42,7 @@ const (
 // Budget is the account of all flows.
 type Budget struct {
 	memory int
+	page   int
 	flows  int
 	used   int // the sum of the flows' charges
 	kept   int // the sum of what they keep above the least size
@@ -50,8 +51,12 @@ type Budget struct {
 	auditedUse int
 }
 
-// New returns the budget of a container with this many bytes of memory.
-func New(memory int) *Budget { return &Budget{memory: memory} }
+// New returns the budget of a container with this many bytes of memory, on a kernel with this
+// size of a page.
+func New(memory, page int) *Budget { return &Budget{memory: memory, page: page} }
+
+// inPages rounds up as the kernel does when it charges a socket.
+func (b *Budget) inPages(bytes int) int { return (bytes + b.page - 1) / b.page * b.page }
 
 // capacity is the memory for all buffers.
 func (b *Budget) capacity() int { return b.memory - reserve - b.flows*flowCost }
@@ -139,6 +144,10 @@ type Limits struct {
 
 // Update books a sample of a flow, and returns its new limits.
 func (b *Budget) Update(f *Flow, now time.Duration, s Sample) Limits {
+	f.content = s.Received + s.Sent
+	s.Received = b.inPages(s.Received)
+	s.Sent = b.inPages(s.Sent)
+
 	b.used -= f.charge()
 	f.record(now, s)
 	b.used += f.charge()
@@ -189,6 +198,6 @@ func step(size int) int { return 1 << (bits.Len(uint(max(size, least))) - 1) }
 // ResetOrder sorts flows: the one that has stalled longest comes first. A small request comes after
 // all transfers, however long it has waited, and a flow without bytes comes last.
 func ResetOrder(a, b *Flow) int {
-	const small = least * 3 / 4
-	return cmp.Or(cmp.Compare(min(b.Held(), small), min(a.Held(), small)), cmp.Compare(a.stallsAt, b.stallsAt))
+	const small = least / 2
+	return cmp.Or(cmp.Compare(min(b.content, small), min(a.content, small)), cmp.Compare(a.stallsAt, b.stallsAt))
 }

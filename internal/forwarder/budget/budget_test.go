@@ -11,6 +11,7 @@ import (
 const (
 	kib, mib = 1 << 10, 1 << 20
 	memory   = 64 * mib // its pool has 22 MiB
+	page     = 4 * kib
 	far      = 50 * time.Millisecond
 )
 
@@ -46,7 +47,7 @@ func TestLimits(t *testing.T) {
 		},
 		"but not a large one": {before: longAndFar, others: 13 * mib, now: longAndFar, want: Limits{4 * mib, 0}},
 	} {
-		b := New(memory)
+		b := New(memory, page)
 		flow, others := b.openLeast(), b.openLeast()
 		b.Update(&flow, 0, tc.before)
 		b.Update(&others, 0, Sample{Sent: tc.others})
@@ -73,7 +74,7 @@ func TestAudits(t *testing.T) {
 		"sockets leave less room for bytes":  {flows: 4096, held: 27 * mib, want: AllFlows, full: true},
 		"the processes keep their own share": {flows: 1, held: 42 * mib, want: AllFlows, full: true},
 	} {
-		b, flows := New(memory), make([]Flow, tc.flows)
+		b, flows := New(memory, page), make([]Flow, tc.flows)
 		for i := range flows {
 			flows[i] = b.openLeast()
 			b.Update(&flows[i], 0, Sample{Sent: tc.before / tc.flows})
@@ -89,7 +90,7 @@ func TestAudits(t *testing.T) {
 }
 
 func TestPooledConnectionsLeaveRoomForADistantUpload(t *testing.T) {
-	b := New(memory)
+	b := New(memory, page)
 	for range 600 {
 		flow := b.Open()
 		b.Update(&flow, 0, Sample{Moved: 200 * kib})
@@ -102,7 +103,7 @@ func TestPooledConnectionsLeaveRoomForADistantUpload(t *testing.T) {
 
 func TestABurstIntoAllBuffersFitsIntoThePool(t *testing.T) {
 	for seed := range uint64(20) {
-		random, b, now := rand.New(rand.NewPCG(seed, 0)), New(memory), time.Duration(0)
+		random, b, now := rand.New(rand.NewPCG(seed, 0)), New(memory, page), time.Duration(0)
 		flows := make([]Flow, 1+random.IntN(1000))
 		granted, sum := make([]int, len(flows)), 0
 		for i := range flows {
@@ -123,14 +124,34 @@ func TestABurstIntoAllBuffersFitsIntoThePool(t *testing.T) {
 		for i := range flows {
 			b.Close(&flows[i])
 		}
-		if *b != *New(memory) {
+		if *b != *New(memory, page) {
 			t.Errorf("seed %d: without flows, the budget is %+v, want a new one", seed, *b)
 		}
 	}
 }
 
+func TestEachSmallRequestCostsAPage(t *testing.T) {
+	for page, want := range map[int]bool{4 * kib: false, 64 * kib: true} {
+		b := New(memory, page)
+		for range 1000 {
+			f := b.Open()
+			b.Update(&f, 0, Sample{Received: kib})
+		}
+		if b.Full() != want {
+			t.Errorf("pages of %d bytes: got full %v, want %v", page, b.Full(), want)
+		}
+	}
+}
+
 func TestResetOrder(t *testing.T) {
-	b, flows := New(memory), map[string]*Flow{}
+	for _, page := range []int{4 * kib, 16 * kib, 64 * kib} { // arm64 has all three
+		expectResetOrder(t, page)
+	}
+}
+
+func expectResetOrder(t *testing.T, page int) {
+	t.Helper()
+	b, flows := New(memory, page), map[string]*Flow{}
 	var want []string
 	for _, tc := range []struct {
 		name      string
@@ -158,6 +179,6 @@ func TestResetOrder(t *testing.T) {
 
 	got := slices.SortedFunc(maps.Keys(flows), func(a, b string) int { return ResetOrder(flows[a], flows[b]) })
 	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("pages of %d bytes: got %q, want %q", page, got, want)
 	}
 }

@@ -5,9 +5,11 @@ import "time"
 // Flow is one direction of a connection: the receive buffer of one socket, and the send buffer of
 // the other.
 type Flow struct {
-	size int // of the receive buffer
-	kept int // size never falls below it
-	last Sample
+	size int    // of the receive buffer
+	kept int    // size never falls below it
+	last Sample // in whole pages
+	// content is Held without the rounding. In pages of 64 KiB, a small request would look like a transfer.
+	content int
 
 	stallsAt    time.Duration // from then on, its bytes count as stalled
 	periodStart time.Duration

@@ -66,7 +66,7 @@ func New(cfg Config, firstListener int, log logr.Logger) (*Relay, error) {
 		Reports: protocol.NewMailbox[protocol.Report](), orders: protocol.NewMailbox[protocol.Order](),
 		cfg: cfg, log: log, buffers: newBuffers(), stateMachine: routing.New(cfg.PodIP, cfg.MaxWait),
 		stoppedAt: timing.Never, served: make(chan string, spec.MaxPorts),
-		budget: budget.New(cfg.Memory),
+		budget: budget.New(cfg.Memory, unix.Getpagesize()),
 	}
 
 	var err error
