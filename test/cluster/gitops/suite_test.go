@@ -57,6 +57,8 @@ var _ = JustAfterEach(func(ctx context.Context) {
 		GinkgoWriter.Println(kubectl(ctx, "get", "events", "--all-namespaces", "--field-selector=type=Warning"))
 		GinkgoWriter.Println(get(ctx, "argocd", "applications", `{range .items[*]}{.metadata.name} `+stateOfApplication+
 			` {.status.operationState.message} {.status.conditions} {.status.resources[?(@.status=="OutOfSync")]}{"\n"}{end}`))
+		GinkgoWriter.Println(kubectl(ctx, "logs", "--namespace", shop, "--selector=podlease.io/role", "--all-containers",
+			"--prefix", "--tail=40", "--ignore-errors"))
 	}
 })
 
