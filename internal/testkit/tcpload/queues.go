@@ -25,6 +25,10 @@ func (s Sockets) Queued(tb testing.TB) (sum int) {
 	}
 	seen := map[[2]uint16]bool{} // the kernel can repeat a line while other sockets come and go
 	for line := range strings.Lines(string(table)) {
+		// Other tests leave tens of thousands of empty sockets. With the race detector, parsing them takes seconds.
+		if strings.Contains(line, " 00000000:00000000 ") {
+			continue
+		}
 		var local, remote uint16
 		var other, sent, received int
 		_, err := fmt.Sscanf(line, "%d: %x:%x %x:%x %x %x:%x",

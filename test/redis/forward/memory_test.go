@@ -68,6 +68,7 @@ var _ = Describe("The forwarder's sockets", func() {
 	)
 
 	It("hold at most 40 MiB of 600 large requests that wait for an app", func() {
+		workload.ForwarderArgs = []string{"--max-wait=10m"} // the requests must outlast the measurement
 		pod := workload.Start(firstIP, "active")
 		failures := load.Start(connectAll(pod, 600), tcpload.Request{Up: 100_000})
 		Expect(sockets.Peak(GinkgoTB(), mebibyte)).To(BeNumerically("<", 40*mebibyte))
