@@ -42,17 +42,18 @@ func (s Sockets) Queued(tb testing.TB) (sum int) {
 	return sum
 }
 
-// Peak waits until the buffers have at least some bytes and have stopped filling, and returns the
-// most that they had.
+// Peak waits until the buffers have had at least some bytes and no longer change, and returns the most
+// that they had. It is not enough that they stop growing: at a limit, bytes still pass through them.
 func (s Sockets) Peak(tb testing.TB, atLeast int) (peak int) {
 	end := time.Now().Add(time.Minute)
-	for calm := 0; calm < 4 || peak < atLeast; calm++ {
+	for calm, last := 0, 0; calm < 4 || peak < atLeast; calm++ {
 		if time.Now().After(end) {
-			tb.Fatalf("tcpload: the sockets had %d bytes, want a load of at least %d", peak, atLeast)
+			tb.Fatalf("tcpload: the sockets had up to %d bytes, want a load of at least %d that stalls", peak, atLeast)
 		}
 		time.Sleep(150 * time.Millisecond)
-		if queued := s.Queued(tb); queued > peak {
-			peak = queued
+		if queued := s.Queued(tb); queued != last {
+			last = queued
+			peak = max(peak, queued)
 			calm = 0
 		}
 	}
