@@ -158,10 +158,11 @@ func expectResetOrder(t *testing.T, page int) {
 		movedAt   time.Duration
 		then, now int // what it holds after its last bytes have passed, and after an hour
 	}{
-		{"stalled", time.Second, least, least},
+		{"stalled with half a buffer", time.Second, 8 * kib, 8 * kib},
 		{"larger, but stalled later", time.Minute, mib, mib},
 		{"began a moment ago", time.Hour - period, least, least},
 		{"idle until now", 0, 0, least},
+		{"a request with large cookies that waits", 0, 7 * kib, 7 * kib},
 		{"a small request that waits", 0, kib, kib},
 		{"idle", 0, 0, 0},
 	} {
