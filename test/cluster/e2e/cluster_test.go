@@ -36,6 +36,16 @@ func (s clusterScript) network(node string) string {
 	return netns.OfNode(node)
 }
 
+// forgetUnanswered makes the client's kernel forget its unanswered connections to a Service. For two
+// minutes, a connection from the same port would reach the Pod that an earlier spec has disconnected.
+func (s clusterScript) forgetUnanswered(ctx context.Context, serviceIP string) {
+	if !s.isOwn() {
+		return
+	}
+	_, _ = testcluster.Run(ctx, "", string(s), "in", "client", // fails if there are none
+		"conntrack", "-D", "-p", "tcp", "-d", serviceIP, "--state", "SYN_SENT")
+}
+
 // skipUnlessOwn skips the spec in another cluster.
 func (s clusterScript) skipUnlessOwn() {
 	if !s.isOwn() {

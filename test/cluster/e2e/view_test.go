@@ -71,6 +71,7 @@ func (w workload) watch(ctx context.Context) *view {
 	v := &view{Recorder: recorder.Start(requestInterval), workload: w, pods: map[string]*corev1.Pod{}}
 	service, err := client.CoreV1().Services(w.namespace).Get(ctx, w.name, metav1.GetOptions{})
 	Expect(err).NotTo(HaveOccurred())
+	cluster.forgetUnanswered(ctx, service.Spec.ClusterIP)
 	v.client = newServiceClient("http://" + service.Spec.ClusterIP)
 	var stopRoles func()
 	v.roles, stopRoles = kubetest.WatchRoles(client, w.namespace, w.selector().LabelSelector, v.onPod)
