@@ -38,6 +38,7 @@ func (s clusterScript) network(node string) string {
 
 // forgetUnanswered makes the client's kernel forget its unanswered connections to a Service. For two
 // minutes, a connection from the same port would reach the Pod that an earlier spec has disconnected.
+// They remain only if the client gave up, because its ARP entry of that node expired.
 func (s clusterScript) forgetUnanswered(ctx context.Context, serviceIP string) {
 	if !s.isOwn() {
 		return
