@@ -98,12 +98,15 @@ sleep() { :; }
 		g.Expect(procedures).NotTo(BeEmpty(), page)
 		for _, commands := range procedures {
 			g.Expect(commands).To(ContainSubstring(`helm upgrade podlease "$PODLEASE_CHART"`))
-			cmd := exec.CommandContext(t.Context(), "bash", "-c", tools+commands)
-			cmd.Dir = t.TempDir()
-			cmd.Env = append(os.Environ(), "PODLEASE_CHART=", "KUBECONFIG="+os.DevNull, "HELM="+program(t, "helm"))
-			ran, err := cmd.Output()
-			g.Expect(string(ran)).To(BeEmpty(), commands)
-			g.Expect(err).To(HaveOccurred(), commands)
+			// The shell itself stops at an empty variable, but only Helm finds a wrong one.
+			for _, chart := range []string{"", "./no-such-chart"} {
+				cmd := exec.CommandContext(t.Context(), "bash", "-c", tools+commands)
+				cmd.Dir = t.TempDir()
+				cmd.Env = append(os.Environ(), "PODLEASE_CHART="+chart, "KUBECONFIG="+os.DevNull, "HELM="+program(t, "helm"))
+				ran, err := cmd.Output()
+				g.Expect(string(ran)).To(BeEmpty(), "with PODLEASE_CHART=%s:\n%s", chart, commands)
+				g.Expect(err).To(HaveOccurred(), "with PODLEASE_CHART=%s:\n%s", chart, commands)
+			}
 		}
 	}
 }
