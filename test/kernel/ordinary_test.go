@@ -3,13 +3,12 @@ package kernel_test
 import (
 	"fmt"
 	"net"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
 	"github.com/podlease/podlease/internal/testkit/tcpload"
 )
 
@@ -29,13 +28,14 @@ type traffic struct {
 	orAtMost  time.Duration // or this long
 	mayPause  float64       // the share of the requests that may wait for a retransmission
 	wantsMore bool          // the forwarder must ask for more memory; otherwise it must not
+	allFit    bool          // no buffer may shrink
 }
 
 func TestOrdinaryTraffic(t *testing.T) {
 	type request = tcpload.Request
 	const ms, nextZone = time.Millisecond, 700 * time.Microsecond
 	for _, tc := range []traffic{
-		{name: "download", request: request{Down: 16 * mebibyte}, idle: 5, slower: 4},
+		{name: "download", request: request{Down: 16 * mebibyte}, idle: 5, slower: 4, allFit: true},
 		{name: "small-distant-pool", request: request{Up: 200e3}, roundTrip: 50 * ms, pool: 10, rounds: 10, slower: 2},
 
 		{name: "next-zone-upload", request: request{Up: 16 * mebibyte}, roundTrip: nextZone, idle: 300, orAtMost: 500 * ms},
@@ -135,15 +135,31 @@ func (tc traffic) run(t *testing.T) {
 	if (asks > 0) != tc.wantsMore || asks > 1 {
 		t.Errorf("the forwarder asks for more memory %d times, want once: %v", asks, tc.wantsMore)
 	}
-	if tc.wantsMore {
-		eventually(t, "the metrics count a shrunk buffer for each pause", func() bool {
-			m := shrunkBuffers.FindSubmatch(entry.get("/metrics"))
-			return len(m) == 2 && must(strconv.Atoi(string(m[1]))) >= max(got.timeouts, 1)
-		})
+	shrunk := shrunkAfter(t, entry.pod, got.requests*int(tc.request.Up+tc.request.Down))
+	if least := max(got.timeouts, 1); tc.wantsMore && shrunk < least {
+		t.Errorf("the metrics count %d shrunk buffers, want at least %d: one for each pause", shrunk, least)
+	}
+	if tc.allFit && shrunk > 0 {
+		t.Errorf("the metrics count %d shrunk buffers, want none", shrunk)
 	}
 }
 
-var shrunkBuffers = regexp.MustCompile(`(?m)^podlease_forward_shrunk_buffers_total\{.*\} (\d+)$`)
+// shrunkAfter returns the count of shrunk buffers, from a page that includes so many forwarded bytes.
+// The sidecar shows the forwarder's last report, and an earlier one would hide the load's shrinks.
+func shrunkAfter(t *testing.T, p *pod, bytes int) int {
+	t.Helper()
+	var page string
+	count := func(metric string) int {
+		sum, _, err := sidecartest.SumOf(page, metric)
+		check(err)
+		return int(sum)
+	}
+	eventually(t, "the metrics include the load", func() bool {
+		page = string(p.get("/metrics"))
+		return count("podlease_forward_bytes_total") >= bytes
+	})
+	return count("podlease_forward_shrunk_buffers_total")
+}
 
 // rotate sends the request on each connection in turn, with up to four at a time.
 func rotate(t *testing.T, load *tcpload.Load, conns []net.Conn, rounds int, request tcpload.Request) {

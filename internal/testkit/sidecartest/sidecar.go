@@ -197,15 +197,20 @@ func (s *Sidecar) Leadership(ctx context.Context) (Leadership, error) {
 	return doc, nil
 }
 
-// Metric returns the sum of all samples of a metric that have the given labels, each written as
-// `name="value"`. If there is no such sample, found is false.
+// Metric requests the metrics, and returns their SumOf.
 func (s *Sidecar) Metric(ctx context.Context, name string, labels ...string) (sum float64, found bool, err error) {
 	response, err := s.Get(ctx, "/metrics")
 	if err != nil {
 		return 0, false, err
 	}
+	return SumOf(response.Body, name, labels...)
+}
+
+// SumOf returns the sum of a page's samples of a metric that have the given labels, each written as
+// `name="value"`. If there is no such sample, found is false.
+func SumOf(page, name string, labels ...string) (sum float64, found bool, err error) {
 	sample := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + `(\{.*\})? (\S+)$`)
-	for _, m := range sample.FindAllStringSubmatch(response.Body, -1) {
+	for _, m := range sample.FindAllStringSubmatch(page, -1) {
 		if !hasAll(m[1], labels) {
 			continue
 		}
