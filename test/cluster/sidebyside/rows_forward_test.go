@@ -45,8 +45,10 @@ var _ = add(
 	},
 	row{
 		name: "forward-backlog", event: "deletion of a server; the app starts in 3 s, and has a listen queue of 5",
-		manifest:       "forwarded.yaml",
-		patches:        []string{container(`env: [{name: START, value: "3"}, {name: BACKLOG, value: "5"}]`)},
+		manifest: "forwarded.yaml",
+		// The start and the full queue can fail three probes in a row. With two replicas, the Service is
+		// then empty, unless the deleted Pod's replacement has started in time.
+		patches:        []string{"replicas: 3", container(`env: [{name: START, value: "3"}, {name: BACKLOG, value: "5"}]`)},
 		controlPatches: []string{sleepHook}, client: get("/0.01").every(50 * time.Millisecond), do: deleteHolder,
 		bound: bound{idle: 5 * time.Second, why: "requests wait until the command listens"},
 	},
