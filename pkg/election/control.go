@@ -132,6 +132,9 @@ func (c *Candidate) SetYielding(yielding bool) { c.contender.SetYielding(yieldin
 // LimitPriority makes the candidate contend with at most this priority, from -200 to 0, whatever
 // SetPriority says. A limit below -100 ranks it behind every candidate without a limit. The delay
 // of a limit never shrinks; see [redlock.Contender.SetPriority].
+//
+// The limit takes effect when the loop of Run has passed it to the lock, which can be after the call
+// has returned. SetYielding acts at once, so a later call of it can overtake the limit.
 func (c *Candidate) LimitPriority(limit int) {
 	c.step(candidate.Event{Kind: candidate.LimitPriority, Priority: limit})
 }
