@@ -93,7 +93,7 @@ func (w Workload) containerParts(c corev1.Container) (parts []Part) {
 		return nil
 	case isInit && !podview.IsNativeSidecar(&c):
 		return part(name, ActsBeside, "each new Pod runs this init container while the active app works, "+
-			"so a migration would change live data")
+			"so a migration would change live data, and what it fetches can expire in a standby")
 	case c.Name != w.AppName():
 		return part(name, ActsBeside, "this container also runs in each standby, because podlease stops only %q", w.AppName())
 	case c.Lifecycle == nil:

@@ -360,8 +360,11 @@ func TestOnLossExecWarnsAboutPostStartHooks(t *testing.T) {
 	p.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PostStart: &corev1.LifecycleHandler{
 		Exec: &corev1.ExecAction{Command: []string{"/warm-up"}},
 	}}
-	if r := inject(t, p); len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "postStart") {
-		t.Errorf("warnings %q", r.Warnings)
+	warnings := inject(t, p).Warnings
+	for _, want := range []string{"postStart", "must work without the command", "start the app's set-up in the command"} {
+		if len(warnings) != 1 || !strings.Contains(warnings[0], want) {
+			t.Errorf("warnings %q, want one with %q", warnings, want)
+		}
 	}
 }
 

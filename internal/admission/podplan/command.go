@@ -23,8 +23,8 @@ func (p *Plan) chooseCommand() {
 	}
 	p.checkNoHealth()
 	if l := p.App.Lifecycle; l != nil && l.PostStart != nil && len(p.Errors) == 0 {
-		p.Warn("%s: on a standby, the postStart hook of container %s runs "+
-			"before the command starts: the hook must work without the command, or the container ends",
+		p.Warn("%s: on a standby, the postStart hook of container %s runs before the command starts: "+
+			"the hook must work without the command, or the container ends; start the app's set-up in the command",
 			p.Setting(annotations.OnLoss), p.App.Name)
 	}
 }
