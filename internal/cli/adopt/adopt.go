@@ -148,6 +148,7 @@ func Decide(facts Facts, wish Wish) Plan {
 		p.warnAboutSurroundings()
 	}
 
+	p.warnAboutElector()
 	p.warnAboutHookAccount()
 	p.openPorts()
 	p.runWebhookChecks()
