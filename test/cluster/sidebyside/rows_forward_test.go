@@ -44,7 +44,8 @@ var _ = add(
 		bound: bound{idle: 5 * time.Second, why: "requests wait until the command is ready"},
 	},
 	row{
-		name: "forward-backlog", event: "deletion of a server; the app starts in 3 s, and has a listen queue of 5",
+		name:     "forward-backlog",
+		event:    "deletion of a server with three replicas; the app starts in 3 s, and has a listen queue of 5",
 		manifest: "forwarded.yaml",
 		// The start and the full queue can fail three probes in a row. With two replicas, the Service is
 		// then empty, unless the deleted Pod's replacement has started in time.
