@@ -4,15 +4,11 @@ package child
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"runtime"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -136,37 +132,6 @@ func waitStopped(pid int, want bool) error {
 		}
 	}
 	return fmt.Errorf("process %d: want stopped=%v, not reached in %v", pid, want, signalTimeout)
-}
-
-// FreePort returns a free port on 127.0.0.1. No process gets the same port until this one has ended.
-// The port is below the range of outgoing connections, so a server can use it again after a restart.
-func FreePort() (int, error) {
-	for range 200 {
-		port := 12000 + rand.IntN(20000)
-		if reserve(port) != nil {
-			continue
-		}
-		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
-		if err != nil {
-			continue
-		}
-		return port, l.Close()
-	}
-	return 0, errors.New("no free port on 127.0.0.1 after 200 tries")
-}
-
-// reserve binds an abstract socket with the port's number in its name. It stays open, so the kernel
-// refuses that name until this process has ended.
-func reserve(port int) error {
-	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	if err := syscall.Bind(fd, &syscall.SockaddrUnix{Name: "@podlease-test-port-" + strconv.Itoa(port)}); err != nil {
-		return errors.Join(err, syscall.Close(fd))
-	}
-	return nil
 }
 
 // Output is a buffer that is safe to read while a program writes to it.

@@ -2,6 +2,7 @@ package child_test
 
 import (
 	"bufio"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/child"
+
+	. "github.com/onsi/gomega"
 )
 
 func start(t *testing.T, script string) *child.Process {
@@ -78,6 +81,50 @@ func TestEachFreePortIsAnotherOneAlsoInAnotherProcess(t *testing.T) {
 	slices.Sort(ports)
 	if different := len(slices.Compact(ports)); different != 1000 {
 		t.Errorf("two processes got %d different ports, want 1000", different)
+	}
+}
+
+// usedEnv makes the next test leave its ports in TIME_WAIT.
+const usedEnv = "CHILD_TEST_USED"
+
+// leaveInTimeWait closes a connection at the server's end first.
+func leaveInTimeWait(t *testing.T, address string) {
+	t.Helper()
+	g := NewWithT(t)
+	listener, err := net.Listen("tcp", address)
+	g.Expect(err).NotTo(HaveOccurred())
+	defer listener.Close()
+	client, err := net.Dial("tcp", address)
+	g.Expect(err).NotTo(HaveOccurred())
+	defer client.Close()
+	server, err := listener.Accept()
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(server.Close()).To(Succeed())
+}
+
+// Of 500 ports at random, about 12 would be among the 500 that the earlier process has used.
+func TestAFreePortNeedsNoReuseOfItsAddress(t *testing.T) {
+	g := NewWithT(t)
+	if os.Getenv(usedEnv) != "" {
+		for range 500 {
+			port, err := child.FreePort()
+			g.Expect(err).NotTo(HaveOccurred())
+			leaveInTimeWait(t, "127.0.0.2:"+strconv.Itoa(port))
+		}
+		return
+	}
+	earlier := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	earlier.Env = append(os.Environ(), usedEnv+"=1")
+	out, err := earlier.CombinedOutput()
+	g.Expect(err).NotTo(HaveOccurred(), "%s", out)
+
+	for range 500 {
+		port, err := child.FreePort()
+		g.Expect(err).NotTo(HaveOccurred())
+		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 2}, Port: port})).To(Succeed())
+		g.Expect(syscall.Close(fd)).To(Succeed())
 	}
 }
 

@@ -25,6 +25,7 @@ func listenWithQueue(address string, backlog int) *net.TCPListener {
 	Expect(err).NotTo(HaveOccurred())
 	file := os.NewFile(uintptr(fd), address)
 	defer file.Close()
+	Expect(syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)).To(Succeed()) // as net.Listen does
 	Expect(syscall.Bind(fd, &syscall.SockaddrInet4{Addr: at.Addr().As4(), Port: int(at.Port())})).To(Succeed())
 	Expect(syscall.Listen(fd, backlog)).To(Succeed())
 	ln, err := net.FileListener(file)
