@@ -29,6 +29,10 @@ func withCPULimit(millicores int) []string {
 			Expect(os.WriteFile(quota, fmt.Append(nil, millicores*100), 0)).To(Succeed())
 			return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group}
 		}
+		if _, err := os.Stat(filepath.Join(group, "cgroup.controllers")); err == nil { // cgroup v2
+			need.Skip(GinkgoTB(), "the root cgroup lacks the cpu controller: "+
+				"write +cpu to /sys/fs/cgroup/cgroup.subtree_control")
+		}
 	}
 	need.Skip(GinkgoTB(), "this system refuses a new cgroup with a CPU limit: run as root, outside a container")
 	return nil
