@@ -135,6 +135,9 @@ func readDemo(t *testing.T, out io.Reader, onActive func(url string, n int)) dem
 		if len(lines.Text()) > 80 && !strings.Contains(lines.Text(), "standby: ") {
 			t.Errorf("the line %q has more than 80 columns", lines.Text())
 		}
+		if strings.Contains(lines.Text(), " # ") {
+			t.Errorf("the line %q has a comment, which an interactive zsh passes to the command", lines.Text())
+		}
 		if len(got.activations) == 0 {
 			got.firstEvent++
 		}

@@ -36,8 +36,8 @@ func (j *journal) intro(d *demo) {
 	for _, c := range d.candidates {
 		j.printf("%s  %s/v1/leadership", c.name, c.url())
 	}
-	j.printf("\nIn another terminal, ask a candidate, or make the holder step down:")
-	j.printf("  curl -i %s/leader    # 200 if active, else 503", d.candidates[0].url())
+	j.printf("\nIn another terminal, ask if a candidate is active, or make the holder step down:")
+	j.printf("  curl -i %s/leader", d.candidates[0].url())
 	j.printf("  for a in %s; do", strings.Join(d.candidateAddresses(), " "))
 	j.printf(`    curl -sfX POST "$a/v1/step-down?for=2s" && break; done || echo no holder`)
 	j.printf("\nOnly the active candidate may act. Its fencing token grows with each term.")
