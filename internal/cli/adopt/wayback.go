@@ -22,6 +22,10 @@ func (p *planner) planWayBack() {
 	if flag := p.ownElection(); flag != "" && p.stopsStandbys() {
 		back(fmt.Sprintf("Turn the app's own leader election on again (%s) if it is off, and wait for the rollout.", flag))
 	}
+	for _, name := range p.electors() {
+		back(fmt.Sprintf("Also follow the way back in %s. The steps below restore neither container %q "+
+			"nor the app's old URL, so no Pod would work.", electorPage, name))
+	}
 
 	const restore = "Restore the settings of today."
 	switch {
