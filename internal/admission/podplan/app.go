@@ -1,10 +1,12 @@
 package podplan
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -37,7 +39,8 @@ func (o Outline) Guess() []Finding {
 	if !checksOrStopsApp {
 		return nil
 	}
-	return Found(GuessedApp, "set "+annotations.AppContainer+" to one of "+strings.Join(OwnContainers(o.Pod), ", "),
+	choices := withoutSidecars(sentContainers(o.Pod))
+	return Found(GuessedApp, "set "+annotations.AppContainer+" to one of "+strings.Join(choices, ", "),
 		"podlease guesses that the first container, %q, is the app, and checks and stops no other one", o.App.Name)
 }
 
@@ -45,25 +48,69 @@ func (o Outline) Guess() []Finding {
 // another webhook may have added a container since.
 func appOf(pod *corev1.Pod) (app *corev1.Container, guessed bool) {
 	earlier, _ := podview.ReadStatus(pod.Annotations)
-	for _, name := range []string{
-		pod.Annotations[annotations.AppContainer], earlier.App, pod.Annotations[defaultContainer],
-	} {
+	for _, name := range []string{pod.Annotations[annotations.AppContainer], earlier.App} {
 		if c := podview.Named(pod.Spec.Containers, name); c != nil && name != "" {
 			return c, false
 		}
 	}
-	own := OwnContainers(pod)
-	if len(own) == 0 {
+
+	// If podlease guarded a container that an earlier webhook has put first, the app would work in
+	// every Pod. Istio makes such a container kubectl's default.
+	sent := sentContainers(pod)
+	if name := pod.Annotations[defaultContainer]; name != "" && slices.Contains(sent, name) {
+		return podview.Named(pod.Spec.Containers, name), false
+	}
+	choices := withoutSidecars(sent)
+	if len(choices) == 0 {
 		return nil, false
 	}
-	return podview.Named(pod.Spec.Containers, own[0]), len(own) > 1
+	return podview.Named(pod.Spec.Containers, choices[0]), len(choices) > 1
 }
 
-// OwnContainers returns the names of the containers that may be the app.
-func OwnContainers(pod *corev1.Pod) []string {
-	return slices.DeleteFunc(containerNames(pod), func(name string) bool {
-		return slices.Contains(injectedContainers, name)
+// sentContainers returns the names of the containers that the Pod's creator has sent. The API server
+// records the managed fields before it calls a webhook, so they lack each injected container. If they
+// name none of the containers, as in a template, all count.
+func sentContainers(pod *corev1.Pod) []string {
+	managed := map[string]bool{}
+	for _, entry := range pod.ManagedFields {
+		for key, fields := range managedContainers(entry) {
+			// A later writer, such as kubectl set image, manages other fields of an injected container.
+			managed[key] = managed[key] || fields.Name != nil
+		}
+	}
+	sent := slices.DeleteFunc(containerNames(pod), func(name string) bool {
+		return !managed[`k:{"name":"`+name+`"}`]
 	})
+	if len(sent) == 0 {
+		return containerNames(pod)
+	}
+	return sent
+}
+
+// containerFields says which fields of a container belong to one manager.
+type containerFields struct {
+	Name *struct{} `json:"f:name"`
+}
+
+// managedContainers reads the format [metav1.FieldsV1]. It returns nil for fields of another shape.
+func managedContainers(entry metav1.ManagedFieldsEntry) map[string]containerFields {
+	var fields struct {
+		Spec struct {
+			Containers map[string]containerFields `json:"f:containers"`
+		} `json:"f:spec"`
+	}
+	if json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
+		return nil
+	}
+	return fields.Spec.Containers
+}
+
+// OwnContainers returns the names of the containers that may be the app, or may need it. They include
+// each injected container that is no well-known sidecar.
+func OwnContainers(pod *corev1.Pod) []string { return withoutSidecars(containerNames(pod)) }
+
+func withoutSidecars(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(injectedContainers, name) })
 }
 
 func containerNames(pod *corev1.Pod) []string {

@@ -103,8 +103,8 @@ var table = []Key{
 	},
 	{
 		Name: annotations.AppContainer, Author: User,
-		Default: "`kubectl.kubernetes.io/default-container`, else the first container that is not injected, " +
-			"with a warning if there are several",
+		Default: "one that the Pod's creator has sent: `kubectl.kubernetes.io/default-container`, else the first " +
+			"that is no well-known sidecar, with a warning if there are several",
 		Meaning: "The container to which `app-health` and `on-loss` apply.",
 		Allowed: "the name of one of the Pod's containers", check: checkName,
 	},

@@ -36,14 +36,16 @@ func mesh(p *corev1.Pod) {
 	}
 }
 
-// serveMesh is the HTTP handler of a webhook that applies mesh.
-func serveMesh(w http.ResponseWriter, r *http.Request) {
+// injector is the webhook of another program, which changes Pods.
+type injector func(*corev1.Pod)
+
+func (change injector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	raw, _ := io.ReadAll(r.Body)
 	review := &admissionv1.AdmissionReview{}
 	_ = json.Unmarshal(raw, review)
 	p := &corev1.Pod{}
 	_ = json.Unmarshal(review.Request.Object.Raw, p)
-	mesh(p)
+	change(p)
 	changed, _ := json.Marshal(p)
 	response := admission.PatchResponseFromRaw(review.Request.Object.Raw, changed)
 	_ = response.Complete(admission.Request{AdmissionRequest: *review.Request})
@@ -51,11 +53,11 @@ func serveMesh(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(review)
 }
 
-// startMesh starts the webhook for one namespace. The API server calls webhooks in the order of
+// startInjector starts a webhook for one namespace. The API server calls webhooks in the order of
 // their names.
-func startMesh(ctx context.Context, name, namespace string) {
+func startInjector(ctx context.Context, name, namespace string, change injector) {
 	GinkgoHelper()
-	s := httptest.NewTLSServer(http.HandlerFunc(serveMesh))
+	s := httptest.NewTLSServer(change)
 	DeferCleanup(s.Close)
 	configuration := &admissionregistrationv1.MutatingWebhookConfiguration{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -85,7 +87,7 @@ var _ = Describe("A Pod with a second injector", func() {
 	DescribeTable("keeps the changes of both, and the sidecar is its last init container",
 		func(ctx SpecContext, name string) {
 			ns := namespace(ctx)
-			startMesh(ctx, name, ns)
+			startInjector(ctx, name, ns, mesh)
 			var stored *corev1.Pod
 			Eventually(func(g Gomega) { // the API server needs a moment to use the configuration
 				var err error
