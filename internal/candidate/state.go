@@ -17,7 +17,7 @@ const (
 	StateActive          State = "active"
 	StateContending      State = "contending"        // it competes for the lease, and there is no obstacle
 	StateWaitingForToken State = "waiting-for-token" // it holds the lease, but has no fencing token yet
-	StateSteppingDown    State = "stepping-down"     // it ends its term, but has not released the lease yet
+	StateSteppingDown    State = "stepping-down"     // it ends its term, or waits for its workload after a loss
 	StateSteppedDown     State = "stepped-down"      // it does not contend for a while after a step-down
 	StatePaused          State = "paused"            // it does not contend until it is resumed
 	StateDraining        State = "draining"          // the workload will be stopped soon
@@ -39,14 +39,18 @@ type Status struct {
 // Tick first. lock is the obstacle that the lock reports while the candidate contends.
 func (m *StateMachine) Status(lock Status) Status {
 	own := m.obstacle()
+	overdue := m.overdueActor()
 	switch {
 	case m.phase == Active:
 		return Status{State: StateActive}
 	case m.Ending().Planned:
 		return Status{own.State, own.Reason + "; the lease is kept while the app finishes its work"}
-	case m.waitsForCommand():
-		return Status{own.State, own.Reason + "; the lease is kept, because a process of the command still lives, " +
-			"or podlease exec has not confirmed its stop"}
+	case overdue != "" && m.term.lost:
+		// The lock's obstacle would hide this wait, and held-by-other would show a standby that can take over.
+		own = cmp.Or(own, steppingDown)
+		return Status{own.State, own.Reason + "; the lease was lost, but " + overdue}
+	case overdue != "":
+		return Status{own.State, own.Reason + "; the lease is kept, because " + overdue}
 	case own != Status{}:
 		return own
 	case lock != Status{}:
@@ -57,11 +61,19 @@ func (m *StateMachine) Status(lock Status) Status {
 	return Status{StateContending, "contending"}
 }
 
-// waitsForCommand reports whether a command delays the release beyond the stop budget.
-func (m *StateMachine) waitsForCommand() bool {
-	keepsLease := m.phase == Stopping && !m.term.lost
-	budgetOver := m.now >= m.term.endedAt+m.settings.StopBudget
-	return keepsLease && budgetOver && m.acts[Command]
+var steppingDown = Status{StateSteppingDown, "stepping down"}
+
+// overdueActor says, for people, which actor delays the end of the term beyond the stop budget. It
+// returns an empty string if none does. The forwarder is left out, because it stops with its permit.
+func (m *StateMachine) overdueActor() string {
+	budgetOver := m.phase == Stopping && m.now >= m.term.endedAt+m.settings.StopBudget
+	switch {
+	case budgetOver && m.acts[Command]:
+		return "a process of the command still lives, or podlease exec has not confirmed its stop"
+	case budgetOver && m.acts[Work]:
+		return "the function of Lead has not returned"
+	}
+	return ""
 }
 
 // obstacle returns why the candidate must not contend, or must not be active if it holds the lease.
@@ -84,7 +96,7 @@ func (m *StateMachine) obstacle() Status {
 	case m.workloadObstacle != Status{}:
 		return m.workloadObstacle
 	case (m.phase == Stopping || m.phase == Releasing) && !m.term.lost:
-		return Status{StateSteppingDown, "stepping down"}
+		return steppingDown
 	case m.phase == AwaitingToken:
 		return Status{StateWaitingForToken, "waiting for a fencing token"}
 	}

@@ -201,8 +201,12 @@ func (m *StateMachine) Holding() bool {
 // inTerm reports whether the candidate holds the lease and has not begun to end its term.
 func (m *StateMachine) inTerm() bool { return slices.Contains(termPhases, m.phase) }
 
-// Idle reports whether the candidate neither holds the lease nor contends for it.
-func (m *StateMachine) Idle() bool { return m.phase == Standby && m.contention == notContending }
+// Idle reports whether the candidate neither holds the lease nor contends for it. The lock then
+// sends no requests by itself, so the driver must probe the nodes.
+func (m *StateMachine) Idle() bool {
+	waitsAfterLoss := m.phase == Stopping && m.term.lost // that lasts for as long as a process hangs
+	return waitsAfterLoss || m.phase == Standby && m.contention == notContending
+}
 
 // Draining reports whether the workload is about to be stopped.
 func (m *StateMachine) Draining() bool { return m.orders.draining }

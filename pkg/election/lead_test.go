@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -85,6 +86,58 @@ func TestLeadCallsTheFunctionForEachTerm(t *testing.T) {
 			w.t.Errorf("error %v after the tokens %v, want the failure of the second term", err, tokens)
 		}
 	})
+}
+
+// A stuck function delays the next term, but the nodes are not to blame for that.
+func TestLeadNamesAFunctionThatOutlastsItsLostLease(t *testing.T) {
+	bubble(t, func(w *world) {
+		c, _ := w.idle()
+		done := errors.New("done")
+		err := c.Lead(w.t.Context(), func(context.Context, election.Leadership) error {
+			w.loseLeaseAndRecover()
+			w.wantStuck(c, "the function of Lead has not returned")
+			return done
+		})
+		if !errors.Is(err, done) {
+			w.t.Errorf("error %v, want that of the function", err)
+		}
+	})
+}
+
+// loseLeaseAndRecover stalls all servers until the holder has lost its lease. They then answer for a TTL.
+func (w *world) loseLeaseAndRecover() {
+	for _, s := range w.servers {
+		s.Freeze()
+	}
+	time.Sleep(2 * ttl)
+	for _, s := range w.servers {
+		s.Thaw()
+	}
+	time.Sleep(ttl)
+}
+
+// wantStuck expects that a former holder names what it waits for, and knows that its nodes answer.
+// That must also hold when another candidate has acquired the lease.
+func (w *world) wantStuck(c *election.Candidate, reason string) {
+	w.t.Helper()
+	check := func(holder string) {
+		w.t.Helper()
+		l := c.Leadership()
+		if l.State != election.StateSteppingDown || !strings.Contains(l.Reason, reason) || l.Holder != holder {
+			w.t.Errorf("state %s with the reason %q and the holder %q, want stepping-down with %q and %q",
+				l.State, l.Reason, l.Holder, reason, holder)
+		}
+		for _, n := range c.Nodes() {
+			if !n.Up {
+				w.t.Errorf("node %s counts as down, although it answers: %v", n.Name, n.Err)
+			}
+		}
+	}
+	check("")
+
+	w.run("next").activeWithin(ttl)
+	time.Sleep(2 * ttl)
+	check("next")
 }
 
 // wantLoss waits for the end of ctx, which must come from a loss, and within the given time.

@@ -30,7 +30,7 @@ const (
 	StateConflict        State = State(redlock.Conflict)        // its settings are not safe with the holder's
 	StateKeyNeverExpires State = State(redlock.KeyNeverExpires) // an operator has to delete the lock's key
 	StateWaitingForToken State = candidate.StateWaitingForToken // it holds the lease, but has no fencing token
-	StateSteppingDown    State = candidate.StateSteppingDown    // it ends its term, and still holds the lease
+	StateSteppingDown    State = candidate.StateSteppingDown    // its term ends, or its work outlasts a loss
 	StateSteppedDown     State = candidate.StateSteppedDown     // it rests after a step-down
 	StatePaused          State = candidate.StatePaused          // it does not contend until Resume
 	StateDraining        State = candidate.StateDraining        // the workload will be stopped soon
