@@ -58,7 +58,7 @@ func (l *Lease) AddFlags(f *Flags) {
 		Default: "ttl/4", Allowed: stopAllowed})
 	f.Duration(&l.NodeTimeout, 0, Flag{Name: "node-timeout",
 		Usage:   "how long to wait for a Redis node's reply to one command",
-		Default: "200ms, but at least ttl/50 (up to 500ms) and at most ttl/10",
+		Default: "200ms, or less to fit ttl/10 and the other times, but at least ttl/50 (kept within 20ms to 500ms)",
 		Allowed: "a duration of at least 1ms and at most a tenth of --ttl, such as 200ms"})
 	f.Duration(&l.Quarantine, 0, Flag{Name: "quarantine",
 		Usage: "how long a restarted Redis node grants no new lease; " +
