@@ -18,9 +18,10 @@ import (
 	"github.com/podlease/podlease/internal/exec/execcmd"
 )
 
-const about = `podlease: leader election for Pods over independent Redis nodes.
+const about = "podlease: leader election for Pods over independent Redis nodes."
 
-In Kubernetes, the commands need only a kubeconfig. Outside Kubernetes, status, doctor and exec use
+// details end the help of the program, so that its commands come first.
+const details = `In Kubernetes, the commands need only a kubeconfig. Outside Kubernetes, status, doctor and exec use
 the Redis nodes (--redis). To pause there, run "podlease-sidecar pause" on the sidecar's host.
 step-down and resume work in the same way.
 
@@ -66,7 +67,7 @@ func (t *tool) root() *cobra.Command {
 		Use:                        "podlease",
 		Long:                       about,
 		Version:                    t.currentVersion(),
-		Annotations:                map[string]string{cobra.CommandDisplayNameAnnotation: t.name},
+		Annotations:                map[string]string{cobra.CommandDisplayNameAnnotation: t.name, afterFlags: details},
 		SilenceErrors:              true,
 		SilenceUsage:               true,
 		SuggestionsMinimumDistance: 2,
@@ -74,6 +75,7 @@ func (t *tool) root() *cobra.Command {
 		RunE:                       unknownCommand,
 	}
 	root.SetVersionTemplate(t.versionText())
+	root.SetUsageFunc(writeOverview)
 	root.Flags().SetInterspersed(false) // the flags after an unknown command are not the root's
 	flags := settings.Of(root.Flags())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flags.Explain(err) })
@@ -111,6 +113,41 @@ func unknownCommand(c *cobra.Command, args []string) error {
 // afterFlags is the key of a command's annotation with details, which the help has after the flags.
 const afterFlags = "after-flags"
 
+func writeDetails(w io.Writer, c *cobra.Command) {
+	if text := c.Annotations[afterFlags]; text != "" {
+		fmt.Fprintf(w, "\n%s\n", text)
+	}
+}
+
+// writeOverview writes the usage of the program, and of cobra's own commands. All their flags are
+// switches, to which cobra's text would add "[=true|false]".
+func writeOverview(c *cobra.Command) error {
+	w := tabwriter.NewWriter(c.OutOrStderr(), 0, 0, 2, ' ', 0)
+	if c.HasAvailableSubCommands() {
+		fmt.Fprintf(w, "Usage:\n  %s COMMAND\n\nAvailable Commands:\n", c.CommandPath())
+		for _, command := range c.Commands() {
+			if !command.Hidden && command.Deprecated == "" {
+				fmt.Fprintf(w, "  %s\t%s\n", command.Name(), command.Short)
+			}
+		}
+		fmt.Fprint(w, "\nEach command has its own --help.\n")
+	} else {
+		fmt.Fprintf(w, "Usage:\n  %s\n", c.UseLine())
+	}
+
+	fmt.Fprint(w, "\nFlags:\n")
+	for _, name := range settings.Of(c.Flags()).Names() {
+		flag := c.Flags().Lookup(name)
+		if flag.Shorthand != "" {
+			fmt.Fprintf(w, "  -%s, --%s\t%s\n", flag.Shorthand, name, flag.Usage)
+		} else {
+			fmt.Fprintf(w, "  --%s\t%s\n", name, flag.Usage)
+		}
+	}
+	writeDetails(w, c)
+	return w.Flush()
+}
+
 // action is what a command does after its flags are parsed.
 type action func(ctx context.Context, args []string) error
 
@@ -142,9 +179,7 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 		} else {
 			flags.WriteShortHelp(w)
 		}
-		if text := c.Annotations[afterFlags]; text != "" {
-			fmt.Fprintf(w, "\n%s\n", text)
-		}
+		writeDetails(w, c)
 		return nil
 	})
 

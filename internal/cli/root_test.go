@@ -195,6 +195,30 @@ func TestHelpAndVersion(t *testing.T) {
 	}
 }
 
+func TestHelpListsTheCommandsBeforeItsDetails(t *testing.T) {
+	_, help, _ := podlease(t, nil, "--help")
+	_, afterCommands, _ := strings.Cut(help, "Available Commands:\n")
+	_, helpOfStatus, _ := podlease(t, nil, "status", "--help")
+	for _, detail := range []string{"podlease-sidecar pause", "some commands have more"} {
+		if !strings.Contains(afterCommands, detail) {
+			t.Errorf("%q does not follow the commands:\n%s", detail, help)
+		}
+		if strings.Contains(helpOfStatus, detail) {
+			t.Errorf("the help of status repeats %q", detail)
+		}
+	}
+}
+
+func TestNoHelpShowsTheValuesOfASwitch(t *testing.T) {
+	commands := append(commandNames(t), "", "completion bash", "exec probe")
+	for _, command := range commands {
+		_, help, _ := podlease(t, nil, append(strings.Fields(command), "--help")...)
+		if !strings.Contains(help, "-h, --help") || strings.Contains(help, "true|false") {
+			t.Errorf("podlease %s --help: want a plain --help among its flags, and no true|false:\n%s", command, help)
+		}
+	}
+}
+
 func TestHelpOfExecBeginsWithTheCommonFlags(t *testing.T) {
 	_, help, _ := podlease(t, nil, "exec", "--help")
 	screen := strings.Join(strings.Split(help, "\n")[:24], "\n")
@@ -207,7 +231,7 @@ func TestHelpOfExecBeginsWithTheCommonFlags(t *testing.T) {
 	new(standalone.Options).AddFlags(flags)
 	_, all, _ := podlease(t, nil, "exec", "--help-all")
 	for _, name := range flags.Names() {
-		if found := regexp.MustCompile(`(?m)^  --`+name+`([ \[]|$)`).FindAllString(all, -1); len(found) != 1 {
+		if found := regexp.MustCompile(`(?m)^  --`+name+`( |$)`).FindAllString(all, -1); len(found) != 1 {
 			t.Errorf("--help-all describes --%s %d times, want once", name, len(found))
 		}
 		if !regexp.MustCompile(` --` + name + `[ ,\n]`).MatchString(help) {

@@ -80,7 +80,10 @@ func (f *Flags) writeFlags(w io.Writer, names []string) {
 			continue
 		}
 		fmt.Fprintf(w, "  %s--%s%s\n        %s\n", shorthand(flag), flag.Name, valueType(flag), flag.Usage)
-		if allowed := f.allowed[flag.Name]; allowed != "" && flag.Value.Type() != "bool" {
+		switch allowed := f.allowed[flag.Name]; {
+		case isSwitch(flag) && flag.DefValue == "true":
+			fmt.Fprintf(w, "        to turn it off: --%s=false\n", flag.Name)
+		case !isSwitch(flag) && allowed != "":
 			fmt.Fprintf(w, "        allowed: %s\n", allowed)
 		}
 		fmt.Fprintf(w, "        default: %s; environment: %s\n", shownDefault(flag), Variable(flag.Name))
@@ -94,9 +97,12 @@ func shorthand(flag *pflag.Flag) string {
 	return "-" + flag.Shorthand + ", "
 }
 
+// isSwitch reports whether a flag needs no value.
+func isSwitch(flag *pflag.Flag) bool { return flag.Value.Type() == "bool" }
+
 func valueType(flag *pflag.Flag) string {
-	if flag.Value.Type() == "bool" {
-		return "[=true|false]"
+	if isSwitch(flag) {
+		return ""
 	}
 	return " " + flag.Value.Type()
 }
