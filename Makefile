@@ -40,8 +40,8 @@ TEST_PROGRAMS := $(REDIS) python3:python3 flock:util-linux awk:gawk xargs:findut
 
 ##@ Use
 
-# `make` lists these targets.
-COMMON := build install demo demo-kubernetes test test-unit gate test-slow lint fmt
+# `make` lists these targets, which include all that the README names.
+COMMON := build install demo demo-kubernetes test test-unit envtest gate test-slow lint fmt
 
 .PHONY: help
 help: ## List the most important targets
