@@ -12,6 +12,10 @@
 -- field counts the standbys that received it. If the script changed nothing
 -- because of an error, the reply is {0, key, error}.
 --
+-- The outcomes are those of redlock.Outcome: 1 Taken, 2 Extended, 3 Held (by another
+-- token), 4 Absent (and not set), 5 Late (to set the key), 6 Released, 7 Gone
+-- (nothing to release).
+--
 -- string.format converts numbers for Redis, because Lua's tostring loses digits
 -- above 10^15. The script has no functions, and reads nothing that the client
 -- already knows, because every renewal on every node runs it.
