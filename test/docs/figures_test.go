@@ -13,6 +13,33 @@ import (
 	"github.com/podlease/podlease/internal/lease/timing"
 )
 
+// A page may have the same time for several things, so only the whole sentence shows a wrong default.
+func TestEachSentenceThatDefinesADefaultHasItsValue(t *testing.T) {
+	l := defaultLease(t)
+	for _, sentence := range []struct {
+		page, format string
+		value        time.Duration
+	}{
+		{"README.md", "each step, which must end within %s.", l.StopBudget},
+		{"docs/recipes.md", "[the stop budget](timeline.md#the-mode-ask), %s.", l.StopBudget},
+		{"docs/quorum.md", "it grants no new lease for %s,", l.Quarantine},
+		{"docs/guarantees.md", "the defaults: TTL %s,", l.TTL},
+		{"docs/guarantees.md", ", renew interval %s,", l.RenewInterval},
+		{"docs/guarantees.md", ", stop budget %s,", l.StopBudget},
+		{"docs/guarantees.md", ", node timeout %s,", l.NodeTimeout},
+		{"docs/guarantees.md", ", quarantine %s.", l.Quarantine},
+		{"docs/timeline.md", "A lease lasts for one *TTL*, %s,", l.TTL},
+		{"docs/timeline.md", "the active Pod renews it every %s.", l.RenewInterval},
+		{"docs/timeline.md", "within the stop budget of %s,", l.StopBudget},
+		{"docs/timeline.md", "waits for %s, its [*quarantine*]", l.Quarantine},
+	} {
+		want := fmt.Sprintf(sentence.format, seconds(sentence.value))
+		if !strings.Contains(unwrapped(t, sentence.page), want) {
+			t.Errorf("%s lacks %q: correct the time there, or the wording here", sentence.page, want)
+		}
+	}
+}
+
 // If a default changes, each page that explains it must get the new times.
 func TestFiguresFollowFromTheDefaults(t *testing.T) {
 	l := defaultLease(t)
@@ -20,19 +47,12 @@ func TestFiguresFollowFromTheDefaults(t *testing.T) {
 	active := deadline - l.StopBudget
 	stop := term.Until(active, l.StopBudget).Schedule()
 	for page, times := range map[string][]time.Duration{
-		"README.md":       {l.TTL, l.StopBudget},
-		"docs/recipes.md": {l.StopBudget},
-		"docs/quorum.md":  {l.Quarantine},
-		"docs/guarantees.md": {
-			l.TTL, l.RenewInterval, l.StopBudget, l.NodeTimeout, l.Quarantine,
-		},
+		"README.md": {l.TTL},
 		"docs/reference/faults.md": {
 			l.TTL, l.TTL - l.RenewInterval, active, active - l.RenewInterval, l.StopBudget, l.Quarantine, 3 * l.RenewInterval,
 			l.RenewInterval + l.NodeTimeout,
 		},
-		"docs/timeline.md": {
-			l.TTL, l.RenewInterval, l.TTL - l.RenewInterval, l.StopBudget, stop.Signal, stop.Kill, deadline, stop.Reset - active,
-		},
+		"docs/timeline.md": {l.TTL - l.RenewInterval, stop.Signal, stop.Kill, deadline, stop.Reset - active},
 	} {
 		for _, want := range times {
 			expectFigure(t, page, seconds(want))
@@ -40,13 +60,18 @@ func TestFiguresFollowFromTheDefaults(t *testing.T) {
 	}
 }
 
+// unwrapped returns a page as one line.
+func unwrapped(t *testing.T, page string) string {
+	t.Helper()
+	return strings.Join(strings.Fields(read(t, root+"/"+page)), " ")
+}
+
 var timeFigure = regexp.MustCompile(`\d[\d.]* m?s\b`)
 
 // expectFigure expects a time in a page, in whatever sentence.
 func expectFigure(t *testing.T, page, want string) {
 	t.Helper()
-	text := strings.Join(strings.Fields(read(t, root+"/"+page)), " ")
-	if !slices.Contains(timeFigure.FindAllString(text, -1), want) {
+	if !slices.Contains(timeFigure.FindAllString(unwrapped(t, page), -1), want) {
 		t.Errorf("%s lacks the time %s", page, want)
 	}
 }
