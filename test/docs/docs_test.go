@@ -20,11 +20,13 @@ func documents(t *testing.T) []string {
 	t.Helper()
 	var found []string
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case d.IsDir() && path != root &&
-			(d.Name() == "node_modules" || d.Name() == "build" || strings.HasPrefix(d.Name(), ".")):
+		}
+		hidden := path != root && strings.HasPrefix(d.Name(), ".") && d.Name() != ".github"
+		generated := d.Name() == "node_modules" || d.Name() == "build"
+		switch {
+		case d.IsDir() && (hidden || generated):
 			return filepath.SkipDir
 		case strings.HasSuffix(path, ".md"):
 			found = append(found, path)
