@@ -14,4 +14,5 @@
 //	the guard dies         the keeper kills the command at once
 //	the keeper is frozen   the guard continues it, and sends SIGKILL to the command by itself
 //	the keeper dies        the guard adopts the command's processes, and kills them at once
+//	both get no CPU time   under a CPU limit, the guard's fuse makes the kernel send SIGKILL
 package keeper

@@ -40,7 +40,7 @@ func Main() {
 	k.received = map[syscall.Signal]time.Duration{}
 	k.arrivals = k.guard.arrivals()
 	k.reporter = l.reporter
-	k.cpuLimited = hasCPULimit(os.DirFS("/"))
+	k.cpuLimited = findCPULimit(os.DirFS("/")).exists()
 
 	err := k.run(l)
 	if errno, failed := errors.AsType[syscall.Errno](err); failed {
@@ -121,6 +121,7 @@ func (k *keeper) run(l launch) error {
 			}
 		}
 		k.status.AwaitsFilters = stateMachine.AwaitsFilters()
+		k.status.Bystander = int32(k.bystander.pid)
 
 		orphansAt := k.signalOrphans()
 		alarm.Set(min(stateMachine.Wake(), orphansAt))
@@ -221,6 +222,7 @@ func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
 	case pid != int(k.status.PID) || k.status.Exited:
 	case !state.Stopped():
 		k.status.Exited = true
+		k.status.ExitedAt = boottime.Now()
 		k.status.Code = exitCode(state)
 		k.status.Signalled = state.Signaled()
 		k.event.Exited = true

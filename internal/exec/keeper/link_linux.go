@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -33,6 +34,9 @@ type status struct {
 	Received     uint32 // how many signals the keeper itself has got; the last one was LastReceived
 	LastReceived int32
 	Gone         bool // all processes have exited
+
+	ExitedAt  time.Duration // when the keeper has seen that the command's own process has exited
+	Bystander int32         // the keeper's child that does not belong to the command, or 0
 
 	AwaitsFilters bool // see stopping.FilterWait
 	FiltersCut    bool // that wait has ended before the filters in FilterNames

@@ -4,17 +4,39 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
+	"time"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/need"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
 
-// withCPULimit returns a wrapper that runs a program in a new cgroup with this share of a core.
-func withCPULimit(millicores int) []string {
+// cpuLimit is the file with the quota of a new cgroup.
+type cpuLimit string
+
+func (l cpuLimit) set(millicores int) {
+	GinkgoHelper()
+	Expect(os.WriteFile(string(l), fmt.Append(nil, millicores*100), 0)).To(Succeed())
+}
+
+// wrapper runs a program in the cgroup.
+func (l cpuLimit) wrapper() []string {
+	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, filepath.Dir(string(l))}
+}
+
+// container also makes the program the first process of a container.
+func (l cpuLimit) container() []string {
+	GinkgoHelper()
+	return append(l.wrapper(), asFirstProcess(nil)...)
+}
+
+// newCPULimit makes a cgroup with this share of a core. With 0, it has no limit.
+func newCPULimit(millicores int) cpuLimit {
 	GinkgoHelper()
 	for _, version := range []struct{ mount, file string }{
 		{"/sys/fs/cgroup/cpu", "cpu.cfs_quota_us"}, {"/sys/fs/cgroup", "cpu.max"},
@@ -26,8 +48,10 @@ func withCPULimit(millicores int) []string {
 		DeferCleanup(func() { Eventually(os.Remove).WithArguments(group).Should(Succeed()) })
 		quota := filepath.Join(group, version.file)
 		if _, err := os.Stat(quota); err == nil {
-			Expect(os.WriteFile(quota, fmt.Append(nil, millicores*100), 0)).To(Succeed())
-			return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group}
+			if millicores > 0 {
+				cpuLimit(quota).set(millicores)
+			}
+			return cpuLimit(quota)
 		}
 		if _, err := os.Stat(filepath.Join(group, "cgroup.controllers")); err == nil { // cgroup v2
 			need.Skip(GinkgoTB(), "the root cgroup lacks the cpu controller: "+
@@ -35,7 +59,7 @@ func withCPULimit(millicores int) []string {
 		}
 	}
 	need.Skip(GinkgoTB(), "this system refuses a new cgroup with a CPU limit: run as root, outside a container")
-	return nil
+	return ""
 }
 
 // reportsNiceness writes its niceness at SIGTERM, and the one at its start.
@@ -61,7 +85,7 @@ var _ = Describe("A command under a CPU limit", func() {
 	}
 
 	DescribeTable("has its priority lowered only after a loss", func(ctx SpecContext, lost bool) {
-		wrapper := withCPULimit(1000)
+		wrapper := newCPULimit(1000).wrapper()
 		s := sidecar("only", nodes(1), "--ttl=10s", "--stop-budget=4s", "--renew-interval=1s", "--grace-period=1m")
 		c := newLockDir().startIn(wrapper, "only", reportsNiceness, follow(s)...)
 		c.expectReady(ctx)
@@ -78,6 +102,69 @@ var _ = Describe("A command under a CPU limit", func() {
 		Entry("after a loss", SpecTimeout(behaviour.Timeout), true),
 		Entry("not in a planned end", SpecTimeout(behaviour.Timeout), false),
 	)
+
+	Describe("whose guard is late", func() {
+		const (
+			// notesNiceness does that at each turn of its loop. It gets busy when the file $LOG.busy exists.
+			notesNiceness = lockFiles + `echo ready >>"$LOG"
+until [ -e "$LOG.busy" ]; do echo "nice $(nice)" >>"$LOG"; sleep 0.3; done
+while :; do echo "nice $(nice)" >>"$LOG"; done`
+			warning = "the command gets the lowest priority"
+		)
+		var s *sidecartest.Sidecar
+		start := func(ctx SpecContext, busy bool, wrapper ...string) *command {
+			GinkgoHelper()
+			limit := newCPULimit(1000)
+			s = sidecar("only", nodes(1), "--require-command", "--ttl=100s")
+			c := newLockDir().startIn(append(limit.container(), wrapper...), "app", notesNiceness, follow(s)...)
+			c.expectReady(ctx)
+			if busy {
+				limit.set(100)
+				DeferCleanup(limit.set, 1000) // or the end takes long
+				Expect(os.WriteFile(c.log+".busy", nil, 0o600)).To(Succeed())
+			}
+			return c
+		}
+		stall := func(pid int) {
+			GinkgoHelper()
+			Expect(syscall.Kill(pid, syscall.SIGSTOP)).To(Succeed())
+			time.Sleep(time.Second)
+			Expect(syscall.Kill(pid, syscall.SIGCONT)).To(Succeed())
+			time.Sleep(500 * time.Millisecond)
+		}
+		expectOwnPriority := func(ctx SpecContext, c *command) {
+			GinkgoHelper()
+			before := len(c.readLog())
+			Eventually(func() string { return c.readLog()[before:] }).WithContext(ctx).Should(MatchRegexp("(nice.*\n){2}"))
+			Expect(c.readLog()).To(HaveSuffix(fmt.Sprintf("nice %d\n", niceness())))
+			Expect(c.Output()).NotTo(ContainSubstring(warning))
+		}
+
+		It("gets the lowest priority if it uses up the limit, also in its next start", func(ctx SpecContext) {
+			c := start(ctx, true)
+			// On a busy machine, the command may not reach its limit in the first stall.
+			Eventually(func() string { stall(c.guardInContainer()); return c.readLog() }).WithContext(ctx).
+				Should(HaveSuffix("nice 19\n"))
+			Expect(c.tokens()).To(HaveLen(1))
+
+			Expect(os.Remove(c.log + ".busy")).To(Succeed())
+			Expect(s.Post(ctx, "/v1/step-down?for=100ms")).Error().NotTo(HaveOccurred())
+			Eventually(c.readLog).WithContext(ctx).Should(MatchRegexp(`(?s)began.*began.*nice 19`))
+			Expect(strings.Count(c.Output(), warning)).To(Equal(1))
+		}, SpecTimeout(behaviour.Timeout))
+
+		It("keeps its priority if only the sidecar is slow", func(ctx SpecContext) {
+			c := start(ctx, false)
+			stall(s.PID())
+			expectOwnPriority(ctx, c)
+		}, SpecTimeout(behaviour.Timeout))
+
+		It("keeps its priority with PODLEASE_CPU_PROTECTION=off", func(ctx SpecContext) {
+			c := start(ctx, true, "env", "PODLEASE_CPU_PROTECTION=off")
+			stall(c.guardInContainer())
+			expectOwnPriority(ctx, c)
+		}, SpecTimeout(behaviour.Timeout))
+	})
 
 	It("gets an event that names the limit if it restarts within a term", func(ctx SpecContext) {
 		s := sidecar("only", nodes(1), "--ttl=6s", "--stop-budget=3s", "--renew-interval=500ms")

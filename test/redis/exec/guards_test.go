@@ -42,8 +42,10 @@ func (c *command) keeper() int {
 // keeperInContainer is for a guard that asFirstProcess starts, which is a child of the command.
 func (c *command) keeperInContainer() int {
 	GinkgoHelper()
-	return keeperOf(exectest.ChildrenOf(c.PID())[0])
+	return keeperOf(c.guardInContainer())
 }
+
+func (c *command) guardInContainer() int { return exectest.ChildrenOf(c.PID())[0] }
 
 func keeperOf(guard int) int {
 	GinkgoHelper()

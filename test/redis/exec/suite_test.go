@@ -18,6 +18,7 @@ import (
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/child"
+	"github.com/podlease/podlease/internal/testkit/exectest"
 	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -34,6 +35,11 @@ var (
 )
 
 var programs = flag.String("exec.programs", "", "test the programs in this folder instead of building them")
+
+func TestMain(m *testing.M) {
+	exectest.BusyMain()
+	m.Run()
+}
 
 func TestExec(t *testing.T) {
 	need.Program(t, redistest.Program(), "redis-server")
