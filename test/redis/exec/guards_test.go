@@ -9,6 +9,8 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -57,15 +59,33 @@ func keeperOf(guard int) int {
 // debug stops a process until the spec ends, so that SIGCONT cannot continue it.
 func debug(pid int) {
 	GinkgoHelper()
+	trace(pid, func(thread int) error { return cmp.Or(unix.PtraceSeize(thread), unix.PtraceInterrupt(thread)) })
+}
+
+// hangAtExit makes a process outlive SIGKILL until release is called, as on a disk that hangs.
+func hangAtExit(pid int) (release func()) {
+	GinkgoHelper()
+	return trace(pid, func(thread int) error {
+		_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_SEIZE, uintptr(thread), 0, unix.PTRACE_O_TRACEEXIT, 0, 0)
+		if errno != 0 {
+			return errno
+		}
+		return nil
+	})
+}
+
+func trace(pid int, attach func(thread int) error) (detach func()) {
+	GinkgoHelper()
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	Expect(err).NotTo(HaveOccurred())
 	attached, done := make(chan error, len(threads)), make(chan struct{})
-	DeferCleanup(func() { close(done) })
+	detach = sync.OnceFunc(func() { close(done) })
+	DeferCleanup(detach)
 	go func() {
 		runtime.LockOSThread() // the end of this thread detaches
 		for _, thread := range threads {
 			id, _ := strconv.Atoi(thread.Name())
-			attached <- cmp.Or(unix.PtraceSeize(id), unix.PtraceInterrupt(id))
+			attached <- attach(id)
 		}
 		<-done
 	}()
@@ -76,6 +96,7 @@ func debug(pid int) {
 		}
 		Expect(err).NotTo(HaveOccurred())
 	}
+	return detach
 }
 
 // slowShell returns a shell whose start hangs in the kernel until the file is closed, as on a slow
@@ -190,6 +211,23 @@ var _ = Describe("A command ends before its successor starts", func() {
 		Expect(old.Output()).NotTo(ContainSubstring("killing"))
 		Expect(reasonOf(ctx, first)()).To(ContainSubstring("a process of the command still lives"))
 		old.killCommand()
+		next.expectReady(ctx)
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("when a process outlives SIGKILL, which the log names", func(ctx SpecContext) {
+		dir, redis := newLockDir(), nodes(1)
+		first := sidecar("first", redis, shortBudget)
+		old := dir.startIn(asFirstProcess(nil), "old", sleeps, follow(first)...)
+		old.expectReady(ctx)
+		app := exectest.ChildrenOf(old.keeperInContainer())[0]
+		Eventually(os.ReadFile).WithArguments(fmt.Sprintf("/proc/%d/comm", app)).Should(BeEquivalentTo("sleep\n"))
+		release := hangAtExit(app)
+		next := dir.start("next", sleeps, contend("next", redis)...)
+		stepDown(ctx, first)
+		Eventually(old.Output).WithContext(ctx).Should(MatchRegexp(`outlive SIGKILL.*storage.*"\d+ \(sleep\)"`))
+		Consistently(next.readLog).WithContext(ctx).WithTimeout(stopBudget).Should(BeEmpty())
+		Expect(strings.Count(old.Output(), "outlive SIGKILL")).To(Equal(1))
+		release()
 		next.expectReady(ctx)
 	}, SpecTimeout(behaviour.Timeout))
 })
