@@ -33,7 +33,7 @@ func (e *examination) rollouts(context.Context) (success string, err error) {
 	for _, workload := range slices.Sorted(maps.Keys(failed)) {
 		wayBack := podview.RollbackAdvice
 		if hasTrustedPod[workload] {
-			wayBack = "run kubectl rollout undo"
+			wayBack = "run kubectl rollout undo; " + podview.RestoreAdvice
 		}
 		e.report(rolloutHangs, redischeck.Warning, "read the event CommandFailed, and the app's log in that Pod; unless "+
 			"the event announces a second trial, correct the command, or "+wayBack,

@@ -42,5 +42,8 @@ func TestDoctorAdvisesAPlainUndoOnlyBesideAProvenPod(t *testing.T) {
 		if !strings.Contains(got, "rollout undo") || namesHistory != tc.needsHistory {
 			t.Errorf("%s: got %s, want an undo (to a revision from the history: %v)", name, got, tc.needsHistory)
 		}
+		if strings.Count(got, "also restore the ConfigMaps") != 1 {
+			t.Errorf("%s: got %s, want the advice to restore what an undo leaves changed", name, got)
+		}
 	}
 }

@@ -127,10 +127,12 @@ func (f failure) explain(u update, c candidate) string {
 			"works. Correct the command, or " + podview.RollbackAdvice
 	case u.earnsSecondTrial(c, f):
 		return fmt.Sprintf("%s. A Pod of the old revision keeps the role, and the controller repeats the trial once, in a "+
-			"minute. To try sooner, run kubectl delete pod --namespace %s %s", f.text, c.Namespace, c.Name)
+			"minute. You can roll back instead; %s. To try sooner, run kubectl delete pod --namespace %s %s",
+			f.text, podview.RestoreAdvice, c.Namespace, c.Name)
 	}
 	return fmt.Sprintf("%s. The rollout waits, and a Pod of the old revision keeps the role: fix the command or roll "+
-		"back. To try this revision again, run kubectl delete pod --namespace %s %s", f.text, c.Namespace, c.Name)
+		"back; %s. To try this revision again, run kubectl delete pod --namespace %s %s",
+		f.text, podview.RestoreAdvice, c.Namespace, c.Name)
 }
 
 // failureOf returns how a Pod has failed its trial, or that its trial was interrupted too often. It

@@ -167,6 +167,24 @@ func TestAFailurePromisesAnOldRevisionOnlyIfThereIsOne(t *testing.T) {
 	}
 }
 
+// An undo restores no file, so the old Pods may go on failing with the release's ConfigMap.
+func TestEachFailureSaysWhatElseToRestore(t *testing.T) {
+	old := podNamed("old", ofRevision("r1"), able, gated(commandWorks))
+	neverReady := podNamed("new", ofRevision("r2"), able, probed, gated(""), activeFor(28*time.Second), unready)
+	exited := podNamed("new", ofRevision("r2"), able, probed, gated(commandOnTrial), crashed(1, time.Second))
+	for event, pods := range map[string][]*corev1.Pod{
+		"The rollout waits":            {old, neverReady},
+		"repeats the trial once":       {old, exited},
+		"No Pod of a working revision": {neverReady},
+	} {
+		f := facts{newest: newestIs("r2", 0), roleLabel: annotations.Role, now: today, pods: cached(t, pods...)}
+		got := makePlan(f).failures[neverReady.UID]
+		if !strings.Contains(got, event) || strings.Count(got, "also restore the ConfigMaps") != 1 {
+			t.Errorf("the event is %q, want %q and the advice to restore the ConfigMaps", got, event)
+		}
+	}
+}
+
 func TestAStandbyWithAFailingContainerGetsTheRoleOnlyForATrial(t *testing.T) {
 	crashing := beside(corev1.ContainerStatus{LastTerminationState: ended(1, time.Second)})
 	holder := podNamed("old", ofRevision("r1"), able, gated(commandWorks), activeFor(time.Hour))

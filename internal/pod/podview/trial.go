@@ -6,9 +6,14 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
+// RestoreAdvice follows each advice to undo a release that has failed its trial. An old Pod starts its
+// app anew after the trial, with the release's files and database, which an undo does not restore.
+const RestoreAdvice = "if the old Pods fail too, also restore the ConfigMaps, Secrets or database schema that the " +
+	"release has changed"
+
 // RollbackAdvice is for a workload that has failed a trial, and has no [Trusted] Pod left.
 const RollbackAdvice = "find a revision that has worked with podlease in kubectl rollout history, and run " +
-	"kubectl rollout undo --to-revision=NUMBER, because the previous revision may be broken too"
+	"kubectl rollout undo --to-revision=NUMBER, because the previous revision may be broken too; " + RestoreAdvice
 
 // Trusted reports whether the Pod's revision has passed its trial, or has needed none. A Pod that the
 // controller has not judged counts too, because it may be from before the workload had trials.
