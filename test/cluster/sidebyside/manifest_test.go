@@ -143,9 +143,14 @@ func TestEachRowIsComplete(t *testing.T) {
 	for name, r := range rows {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
-			manifest, err := os.ReadFile(filepath.Join("testdata", r.manifest))
-			g.Expect(err).NotTo(HaveOccurred())
-			findWorkload(g, string(manifest))
+			if r.chart != nil {
+				g.Expect(filepath.Join("testdata", "charts", r.chart.name)).To(BeADirectory())
+				g.Expect(r.chart.podleaseValues).To(ContainSubstring("podlease.io/mode"))
+			} else {
+				manifest, err := os.ReadFile(filepath.Join("testdata", r.manifest))
+				g.Expect(err).NotTo(HaveOccurred())
+				findWorkload(g, string(manifest))
+			}
 			g.Expect(name).To(MatchRegexp(`^[a-z0-9-]{1,40}$`))
 			g.Expect(r.event).NotTo(BeEmpty())
 			g.Expect(r.do).NotTo(BeNil())

@@ -34,6 +34,8 @@ type row struct {
 	// manifest is a file in testdata. Its workload is the object that asks for podlease. The
 	// control gets the same file without the keys that begin with podlease.io/.
 	manifest string
+	// chart replaces the manifest. Helm installs it, and the side then has a release.
+	chart *chart
 	// patches are merged into the spec of the workload, for example "replicas: 1". The control also
 	// gets controlPatches.
 	patches, controlPatches []string

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/pod/podview"
+
 	. "github.com/onsi/gomega"
 )
 
@@ -26,6 +29,52 @@ func brokenRelease(patch string) func(*side) {
 		}).WithTimeout(timeout).WithPolling(2*poll).Should(BeTrue(), "the release has not run")
 		s.wait(45 * time.Second)
 	}
+}
+
+// badConfig releases a ConfigMap that nginx refuses, and then follows the advice of podlease. Both
+// sides keep that release until the outage with podlease is certain.
+func badConfig(s *side) {
+	s.release.set(`directives: "return 200 ok"`) // the semicolon is missing
+	s.release.upgrade()
+	s.Eventually(func() string { return restarts(s) }).WithTimeout(timeout).WithPolling(2*poll).
+		ShouldNot(Equal(noRestart), "the release has not run")
+	if s.withPodlease {
+		oldPodsFailToo(s)
+		advisesToRestore(s)
+	}
+	s.meet()
+	if !s.withPodlease {
+		s.Expect(s.worksWithin(recovery)).To(BeTrue(), "the control fails too, so the row proves nothing")
+	}
+
+	s.release.rollback() // unlike kubectl rollout undo, it restores the ConfigMap
+	s.Expect(s.worksWithin(timeout)).To(BeTrue(), "the advice has not brought the app back")
+}
+
+// oldPodsFailToo waits until the command of an old Pod has failed, and no client gets an answer. That
+// may take the second trial, because the kubelet updates a mounted file up to a minute late.
+func oldPodsFailToo(s *side) {
+	const silence = 20 * time.Second // longer than a client waits for the next app
+	s.Eventually(func(g Gomega) {
+		var counts []string
+		for _, uid := range s.oldPods {
+			counts = append(counts, s.kubectl("get", "pods", fmt.Sprintf(
+				"--output=jsonpath={.items[?(@.metadata.uid==%q)].status.containerStatuses[*].restartCount}", uid)))
+		}
+		g.Expect(counts).To(ContainElement(MatchRegexp("[1-9]")), "no old Pod has failed")
+		now := boottime.Now()
+		g.Expect(summarize(s.requests.all(), nil, now-silence, now).idle).To(Equal(silence), "an old Pod still answers")
+	}).WithTimeout(timeout).WithPolling(2 * poll).Should(Succeed())
+}
+
+// advisesToRestore waits until the event and doctor say how to end the outage.
+func advisesToRestore(s *side) {
+	s.Eventually(s.kubectl).
+		WithArguments("get", "events", "--field-selector=reason=CommandFailed", "--output=jsonpath={..message}").
+		WithTimeout(timeout).WithPolling(2 * poll).Should(ContainSubstring(podview.RestoreAdvice))
+	s.Eventually(s.release.shell).
+		WithArguments("podlease doctor --output=json --namespace " + s.namespace + " || true"). // it finds problems
+		WithTimeout(timeout).WithPolling(2 * poll).Should(ContainSubstring(podview.RestoreAdvice))
 }
 
 // trialOf returns the bound of a row in which a broken release has the role for some time.
@@ -59,6 +108,15 @@ var _ = add(
 		do:      brokenRelease(container(`env: [{name: LIFE, value: "20"}]`)),
 		outcome: replacedPods, want: "old Pods replaced: 0",
 		bound: trialOf(3*time.Second, "the old command starts again after the exit"),
+	},
+	row{
+		name: "trial-bad-config", event: "`helm upgrade` with a typo in a mounted ConfigMap, and then `helm rollback`; " +
+			"the control is one replica",
+		chart: &chart{
+			name: "nginx", helm: "helm", podleaseValues: "{replicaCount: 2, podAnnotations: {podlease.io/mode: server}}",
+		},
+		client: get("/"), nodes: 2, do: badConfig,
+		bound: trialOf(4*time.Minute, "the old Pods start the app with the new file, until the rollback and their back-off"),
 	},
 	row{
 		name: "trial-second-container", event: "deletion and rollout of php-fpm behind nginx, whose probes need it",

@@ -51,6 +51,8 @@ type side struct {
 	requests     requestLog
 	callers      [callers]caller
 	calls        atomic.Uint32
+	// release is nil unless the row has a chart.
+	release *helmRelease
 	// address is the IP address and port of the Service, if the row has a client.
 	address string
 	// began is the start of the event, and oldPods has the UIDs of the Pods at that time.
@@ -78,7 +80,11 @@ func newSide(p *pair, cluster testCluster, r row, withPodlease bool) *side {
 
 // measure deploys the app, causes the event, and returns what the app got done.
 func (s *side) measure() result {
-	s.apply()
+	if s.row.chart != nil {
+		s.release = install(s, *s.row.chart)
+	} else {
+		s.apply()
+	}
 	if s.row.client != nil {
 		s.findService()
 	}

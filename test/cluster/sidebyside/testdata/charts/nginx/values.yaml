@@ -1,0 +1,3 @@
+replicaCount: 1
+directives: "return 200 ok;"
+podAnnotations: {}
