@@ -83,6 +83,7 @@ var catalogue = []row{
 	{"stop-exceeds-deadline", Rating{Note, all, general}, asks, Workload.longStop},
 	{"service-bypasses-forwarder", Rating{Mistake, all, general}, asks, Workload.bypasses},
 	{"port-not-forwarded", Rating{Note, all, general}, asks, Workload.otherPorts},
+	{"port-not-forwarded", Rating{Note, all, general}, asks, Workload.proxyPorts},
 	{"forwarder-gap", Rating{Mistake, all, general}, asks, Workload.forwarderGaps},
 	{"forwarder-waits-for-probe", Rating{Mistake, all, general}, asks, Workload.unreadyClients},
 	{"metrics-forwarded", Rating{Note, all, general}, asks, Workload.forwardedMetrics},

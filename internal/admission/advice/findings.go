@@ -117,18 +117,32 @@ func (c Cluster) selects(s *corev1.Service, pod *corev1.Pod) bool {
 
 // mayReachApp reports false for a port of the sidecar or of another container, such as for metrics.
 func (w Workload) mayReachApp(port corev1.ServicePort) bool {
+	target := targetPortOf(port)
+	sidecars := []string{podview.PortName, podsettings.ValueIn(w.Template.Annotations, annotations.HTTPPort)}
+	other, _ := w.otherContainerAt(port)
+	return w.App != nil && other == nil && !slices.Contains(sidecars, target.String())
+}
+
+// otherContainerAt returns the container beside the app to which a Service's port leads, and that
+// container's port. Both are nil if there is none.
+func (w Workload) otherContainerAt(port corev1.ServicePort) (*corev1.Container, *corev1.ContainerPort) {
+	target := targetPortOf(port)
+	isTarget := func(p corev1.ContainerPort) bool {
+		return p.Name == target.String() || p.ContainerPort == target.IntVal
+	}
+	for _, c := range w.Template.Spec.Containers {
+		if n := slices.IndexFunc(c.Ports, isTarget); n >= 0 && c.Name != w.AppName() {
+			return &c, &c.Ports[n]
+		}
+	}
+	return nil, nil
+}
+
+func targetPortOf(port corev1.ServicePort) intstr.IntOrString {
 	if port.TargetPort == (intstr.IntOrString{}) { // a manifest may omit it
-		port.TargetPort = intstr.FromInt32(port.Port)
+		return intstr.FromInt32(port.Port)
 	}
-	target := port.TargetPort.String()
-	if target == podview.PortName || target == podsettings.ValueIn(w.Template.Annotations, annotations.HTTPPort) {
-		return false
-	}
-	return w.App != nil && !slices.ContainsFunc(w.Template.Spec.Containers, func(c corev1.Container) bool {
-		return c.Name != w.App.Name && slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool {
-			return p.Name == target || p.ContainerPort == port.TargetPort.IntVal
-		})
-	})
+	return port.TargetPort
 }
 
 // unstableLock finds a workload that a program may create anew for each revision or run.

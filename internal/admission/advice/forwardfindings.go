@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -71,7 +72,7 @@ func lowPortRemedy(r podplan.Route) string {
 }
 
 // otherPorts finds ports that reach the standbys' apps, in a Service that relies on the forwarder.
-// That is right for metrics. Under on-loss: exec, reachesStandbys reports these ports.
+// That is right for metrics. Under on-loss: exec, reachesStandbys and proxyPorts report these ports.
 func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 	for _, s := range w.Services(c) {
 		forwarded := func(p corev1.ServicePort) bool { return w.isForwarded(s, p) }
@@ -89,6 +90,53 @@ func (w Workload) otherPorts(c Cluster) (out []podplan.Finding) {
 		}
 	}
 	return out
+}
+
+// proxyPorts finds Services that lead to another container of a standby, in which no app runs. A
+// proxy then fails its share of the requests, but a user interface may need no app.
+func (w Workload) proxyPorts(c Cluster) (out []podplan.Finding) {
+	if !w.Forwards() || !w.standbysAreReadyAndIdle() {
+		return nil
+	}
+	services := w.Services(c)
+	if withAddress := slices.DeleteFunc(slices.Clone(services), isHeadless); len(withAddress) > 0 {
+		services = withAddress // the headless ones then only give the Pods their names
+	}
+	for _, s := range services {
+		if s.Spec.Selector[c.roleLabel()] != "" || w.IsMetricsService(s) {
+			continue
+		}
+		for _, port := range s.Spec.Ports {
+			out = append(out, w.proxyPort(s, port, c)...)
+		}
+	}
+	return out
+}
+
+func (w Workload) proxyPort(s *corev1.Service, port corev1.ServicePort, c Cluster) []podplan.Finding {
+	container, target := w.otherContainerAt(port)
+	if container == nil || w.isForwarded(s, port) {
+		return nil
+	}
+	if w.isForMetrics(s, port) || podsettings.ServesMetrics(target.Name) {
+		return nil
+	}
+
+	remedy := fmt.Sprintf("move the port to a Service that selects %s: %s", c.roleLabel(), annotations.RoleActive)
+	if podplan.IsTCP(port.Protocol) && !isHeadless(s) {
+		// The annotation replaces the mode's choice, so a list with only the new name would drop these ports.
+		var forwarded []string
+		for _, r := range w.Routes {
+			forwarded = append(forwarded, r.Name)
+		}
+		name := cmp.Or(target.Name, podplan.NumberName(target.ContainerPort))
+		remedy = fmt.Sprintf("list %s beside %s in %s", name, strings.Join(forwarded, " and "), annotations.Forward)
+		if port.TargetPort.StrVal != name {
+			remedy += fmt.Sprintf(", and use targetPort %q", name)
+		}
+	}
+	return found("if it needs the app of its Pod, "+remedy,
+		"port %d of Service %s leads to container %s, which also answers in a standby", port.Port, s.Name, container.Name)
 }
 
 // forwardHints says what the forwarder needs from objects that the review cannot see, such as

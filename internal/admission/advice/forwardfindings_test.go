@@ -55,6 +55,61 @@ func TestServiceWithAPortThatIsNotForwarded(t *testing.T) {
 	expectFinding(t, forwarding(), c, "port 1883 of Service orders is not forwarded")
 }
 
+// behindProxy returns a server with a second container, whose ports podlease does not forward.
+func behindProxy(pairs ...string) *appsv1.Deployment {
+	d := forwarding(append(pairs, "on-loss", "exec", "app-container", "app")...)
+	pod := &d.Spec.Template.Spec
+	pod.Containers = append(pod.Containers, corev1.Container{Name: "proxy", Ports: []corev1.ContainerPort{
+		{Name: "login", ContainerPort: 4180}, {ContainerPort: 4181}, {Name: "metrics", ContainerPort: 9100},
+		{Name: "quic", ContainerPort: 4443, Protocol: corev1.ProtocolUDP},
+	}})
+	return d
+}
+
+func TestServiceAtThePortOfAProxyGetsOneNoteWithItsCure(t *testing.T) {
+	const problem, byRole = "port 8080 of Service orders leads to container proxy", "selects podlease.io/role: active"
+	d := behindProxy()
+	expectFinding(t, d, serviceTo("login"), problem, "list login beside http in podlease.io/forward")
+	expectFinding(t, d, serviceTo("4180"), problem, "list login beside http", `use targetPort "login"`)
+	expectFinding(t, d, serviceTo("4181"), problem, "list tcp-4181 beside http", `use targetPort "tcp-4181"`)
+
+	udp, headless := serviceTo("quic"), serviceTo("login")
+	udp.Services[0].Spec.Ports[0].Protocol = corev1.ProtocolUDP
+	expectFinding(t, d, udp, problem, byRole)
+	headless.Services[0].Spec.ClusterIP = corev1.ClusterIPNone
+	headless.Services[0].Spec.Ports[0].Port = 4180
+	expectFinding(t, d, headless, "port 4180 of Service orders", byRole)
+
+	w, _ := advice.AsWorkload(d)
+	for _, audience := range []advice.Audience{advice.Apply, advice.Adopt, advice.Doctor} {
+		if got := w.Findings(serviceTo("login"), audience); len(got) != 1 || got[0].Severity != advice.Note {
+			t.Errorf("audience %d gets %q, want one note, because the container may be harmless", audience, got)
+		}
+	}
+}
+
+func TestServiceAtThePortOfAProxyNeedsNoNote(t *testing.T) {
+	forwarded := behindProxy()
+	forwarded.Spec.Template.Annotations[annotations.Forward] = "http,login"
+	byRole, forMetrics, forNames := serviceTo("login"), serviceTo("login"), serviceTo("login")
+	byRole.Services[0].Spec.Selector[annotations.Role] = annotations.RoleActive
+	forMetrics.Services[0].Name = "orders-metrics-service"
+	forNames.Services[0].Spec.ClusterIP = corev1.ClusterIPNone
+	forNames.Services[0].Spec.Ports[0].Port = 4180
+	forNames.Services = append(forNames.Services, serviceTo("http").Services...)
+
+	t.Run("podlease forwards the port", func(t *testing.T) { expectFinding(t, forwarded, serviceTo("login")) })
+	for name, c := range map[string]advice.Cluster{
+		"the Service selects the role":           byRole,
+		"the Service is for metrics":             forMetrics,
+		"the container's port is for metrics":    serviceTo("9100"),
+		"the port is the sidecar's":              serviceTo("8484"),
+		"a headless Service only names the Pods": forNames,
+	} {
+		t.Run(name, func(t *testing.T) { expectFinding(t, behindProxy(), c) })
+	}
+}
+
 func TestSettingsThatLeaveAGapInSpiteOfTheForwarder(t *testing.T) {
 	d, byRole := forwarding(), serviceTo("http")
 	byRole.Services[0].Spec.Selector[annotations.Role] = annotations.RoleActive

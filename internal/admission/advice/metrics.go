@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -68,6 +69,13 @@ func (w Workload) annotatedScrape() (scraper string, ports []int32) {
 
 func (w Workload) annotatedCure(c Cluster) string {
 	return "check that the scrape job's relabel_configs have " + w.dropStandbys(c, "source_labels")
+}
+
+// IsMetricsService reports whether a Service's name says that it serves metrics. Operators call
+// their port for metrics https, so only that name shows it.
+func (w Workload) IsMetricsService(s *corev1.Service) bool {
+	name := strings.TrimSuffix(s.Name, "-service")
+	return strings.HasSuffix(name, "-metrics") && name != w.Name
 }
 
 // isForMetrics reports whether a Service's port serves metrics, by its name, by the name of its

@@ -76,15 +76,12 @@ func (l link) obstacle() string {
 
 func (l link) defeatsForwarder() bool { return l.obstacle() != "" }
 
-// forMetrics reports whether a link serves metrics. It also looks at the Service's name, because
-// operators call their port for metrics https. If a Service has only one port, that port's name
-// outranks the name of the container's port.
+// forMetrics reports whether a link serves metrics. If a Service has only one port, that port's
+// name outranks the name of the container's port.
 func (p *planner) forMetrics(l link) bool {
-	name := strings.TrimSuffix(l.service.Name, "-service")
 	outranked := len(l.service.Spec.Ports) == 1 && l.port().Name != ""
 	byContainerPort := podsettings.ServesMetrics(l.name) && !outranked
-	byServiceName := strings.HasSuffix(name, "-metrics") && name != p.Name
-	return podsettings.ServesMetrics(l.port().Name) || byContainerPort || byServiceName
+	return podsettings.ServesMetrics(l.port().Name) || byContainerPort || p.today.IsMetricsService(l.service)
 }
 
 func (p *planner) links() (links []link) {

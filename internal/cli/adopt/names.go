@@ -8,7 +8,6 @@ import (
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/forwarder/spec"
-	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // linksToName returns the links whose targetPort must change from a number to a name. A link leads
@@ -68,14 +67,6 @@ func (p *planner) suggestNames() {
 			step.Commands = append(step.Commands, commands...)
 		}
 		p.Optional = append(p.Optional, step)
-	}
-
-	for _, l := range p.clients {
-		if p.answersItself(l) {
-			p.warn("port %d of Service %s leads to another container, which also answers in a standby: if it needs the "+
-				"app of its Pod, add %s to %s, and make that its targetPort",
-				l.port().Port, l.service.Name, l.forwardName(), annotations.Forward)
-		}
 	}
 }
 
