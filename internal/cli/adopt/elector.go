@@ -4,6 +4,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -19,7 +20,8 @@ func (p *planner) electors() (names []string) {
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		keepsRunning := podview.Named(spec.InitContainers, c.Name) == nil || podview.IsNativeSidecar(&c)
 		runsBesideApp := keepsRunning && c.Name != p.today.AppName()
-		if runsBesideApp && electorName.MatchString(c.Name+" "+path.Base(c.Image)) {
+		image, _, _ := strings.Cut(path.Base(c.Image), ":") // a tag may name a branch, such as fix-leader-election
+		if runsBesideApp && electorName.MatchString(c.Name+" "+image) {
 			names = append(names, c.Name)
 		}
 	}
