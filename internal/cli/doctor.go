@@ -30,7 +30,7 @@ Exit codes:
   1  warnings, or another error
   2  wrong settings
   3  new Pods do not start, too few Redis nodes answer, or two Pods could be active at once;
-     with --redis: a Redis node is ineligible or does not answer`
+     with --redis: a Redis node is ineligible, does not answer, or is several servers`
 
 type doctorOptions struct {
 	clusterOptions

@@ -141,6 +141,13 @@ func (e *examination) run(ctx context.Context) {
 	e.health.runID = first.ServerID
 	base := e.latency(ctx, first)
 
+	if servers := countServers(e.runIDs(ctx)); servers > 1 {
+		e.health.add("independent", Unfit,
+			fmt.Sprintf("the address leads to %d servers, so each of them can grant the lease to another candidate", servers),
+			"list each server with its own address, and not a load balancer or a Service of several Pods")
+		return // each further check would mix the servers, and blame the ACL for lost notices
+	}
+
 	info, err := e.readInfo(ctx)
 	e.eligibility(info)
 	if err != nil {

@@ -2,8 +2,12 @@ package tool_test
 
 import (
 	"encoding/json"
+	"io"
+	"net"
 	"strings"
+	"sync"
 
+	"github.com/podlease/podlease/internal/testkit/accept"
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 	"github.com/podlease/podlease/internal/testkit/sidecartest"
@@ -43,6 +47,36 @@ func findingOf(findings []finding, name string) finding {
 		}
 	}
 	return finding{}
+}
+
+// balancer returns an address that passes each new connection to the next server, as a Service does.
+func balancer(servers []*redistest.Server) string {
+	GinkgoHelper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	Expect(err).NotTo(HaveOccurred())
+	var running sync.WaitGroup
+	DeferCleanup(func() {
+		_ = listener.Close()
+		running.Wait()
+	})
+	pass := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		_ = to.Close()
+	}
+	next := 0
+	running.Go(func() {
+		accept.Each(listener, func(client net.Conn) {
+			next++
+			server, err := net.DialTimeout("tcp", servers[next%len(servers)].Addr(), behaviour.Timeout)
+			if err != nil {
+				_ = client.Close()
+				return
+			}
+			running.Go(func() { pass(server, client) })
+			running.Go(func() { pass(client, server) })
+		})
+	})
+	return listener.Addr().String()
 }
 
 var _ = Describe("podlease doctor", func() {
@@ -94,6 +128,20 @@ var _ = Describe("podlease doctor", func() {
 			Expect(findingOf(d.Nodes[i].Checks, want.check).Found).To(ContainSubstring(want.found), d.Nodes[i].Node)
 		}
 		Expect(d.Nodes[0].Verdict).To(Equal("warning"))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("reports an address that leads to several servers, and does not blame the ACL", func(ctx SpecContext) {
+		r := run(ctx, "doctor", "--redis="+balancer(redistest.Cluster(GinkgoTB(), 2)), "-o=json")
+		Expect(r.code).To(Equal(3), r.stdout)
+		independent := findingOf(diagnose(r).Nodes[0].Checks, "independent")
+		Expect(independent.Verdict).To(Equal("unfit"))
+		Expect(independent.Found).To(ContainSubstring("leads to 2 servers"))
+		Expect(r.stdout).NotTo(ContainSubstring("ACL"))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("accepts a proxy before one server", func(ctx SpecContext) {
+		r := run(ctx, "doctor", "--redis="+balancer(redistest.Cluster(GinkgoTB(), 1)), "-o=json")
+		Expect(findingOf(diagnose(r).Nodes[0].Checks, "independent").Verdict).To(Equal("fit"), r.stdout)
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("reports that too many nodes are down", func(ctx SpecContext) {
