@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -42,10 +43,11 @@ type adoptOptions struct {
 	filenames, accepted  []string
 	recursive            bool
 	output, mode, method string
+	stderr               io.Writer
 }
 
 func (t *tool) adoptCommand() *cobra.Command {
-	var opt adoptOptions
+	opt := adoptOptions{stderr: t.Stderr}
 	c := t.command(&cobra.Command{
 		Use: "adopt [flags] [KIND/NAME]", Short: "show the annotations and the safe steps for an existing workload",
 		Long: adoptAbout, Args: cobra.ArbitraryArgs,

@@ -141,6 +141,7 @@ func (o *adoptOptions) readFiles(ctx context.Context) (objects []metav1.Object, 
 		if err != nil {
 			return nil, rejectFile(value, err)
 		}
+		o.warnAboutKustomizations(found)
 		files = append(files, found...)
 	}
 	for _, file := range files {
@@ -151,6 +152,21 @@ func (o *adoptOptions) readFiles(ctx context.Context) (objects []metav1.Object, 
 		objects = append(objects, read...)
 	}
 	return objects, nil
+}
+
+// warnAboutKustomizations does not wait for the plan, because the files of an overlay often give
+// none, and their error would hide the cause.
+func (o *adoptOptions) warnAboutKustomizations(files []string) {
+	var ignored []string
+	for _, file := range files {
+		if manifest.IsKustomization(file) {
+			ignored = append(ignored, plaintext.Escape(plaintext.HidePasswords(file)))
+		}
+	}
+	if len(ignored) > 0 {
+		fmt.Fprintf(o.stderr, "warning: adopt does not apply %s, so it may not see the workload that you deploy: "+
+			"run kubectl kustomize DIR | podlease adopt -f -\n", plaintext.Some(ignored, adopt.MaxNamed))
+	}
 }
 
 func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f adopt.Facts, err error) {

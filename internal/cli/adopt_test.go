@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -256,6 +257,88 @@ func TestAdoptReadsADirectoryAndNamesWhatItSkips(t *testing.T) {
 	code, stdout, stderr := podlease(t, nil, "adopt", "--command=/manager", "-R", "-f", filepath.Dir(dir))
 	if code != 0 || !strings.Contains(stdout, "adopt skips Job migrate (a hook of Helm)") {
 		t.Errorf("exit code %d, %s%s: want a plan that names the hook", code, stdout, stderr)
+	}
+}
+
+func TestAdoptFirstWarnsAboutAKustomization(t *testing.T) {
+	app := fmt.Sprintf(chart, "127.0.0.1:1/operator")
+	const kustomization = "resources: [app.yaml]"
+	type files = map[string]string
+	for name, tc := range map[string]struct {
+		files files
+		args  string
+		code  int
+		warns bool
+	}{
+		"a base":                        {files{"app.yaml": app, "kustomization.yaml": kustomization}, "-f .", 0, true},
+		"a pattern":                     {files{"app.yaml": app, "kustomization.yml": kustomization}, "-f *ml", 0, true},
+		"no extension":                  {files{"app.yaml": app, "Kustomization": kustomization}, "-f .", 0, true},
+		"an overlay without a workload": {files{"kustomization.yaml": kustomization}, "-f .", 2, true},
+		"a patch that is no object": {
+			files{"a.yaml": "[{op: remove}]", "kustomization.yaml": kustomization}, "-f .", 2, true,
+		},
+		"an overlay that repeats the workload": {
+			files{"app.yaml": app, "live/app.yaml": app, "live/kustomization.yaml": kustomization}, "-R -f .", 2, true,
+		},
+		"a subdirectory that adopt does not read": {
+			files{"app.yaml": app, "live/kustomization.yaml": kustomization}, "-f .", 0, false,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			for file, text := range tc.files {
+				if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			code, _, stderr := podlease(t, nil, strings.Fields("adopt --command=/manager "+tc.args)...)
+			first, _, _ := strings.Cut(stderr, "\n")
+			if code != tc.code || strings.Contains(first, "kubectl kustomize DIR | podlease adopt -f -") != tc.warns {
+				t.Errorf("exit code %d and %q, want %d (with the advice to render first: %v)", code, stderr, tc.code, tc.warns)
+			}
+		})
+	}
+}
+
+func TestAdoptCoversEachNetworkPolicyOfItsFiles(t *testing.T) {
+	const plugins = `---
+{apiVersion: cilium.io/v2, kind: CiliumNetworkPolicy, metadata: {name: only-9443}}
+---
+{apiVersion: projectcalico.org/v3, kind: NetworkPolicy, metadata: {name: clients, namespace: web}}
+---
+{apiVersion: projectcalico.org/v3, kind: GlobalNetworkPolicyList, items: [{metadata: {name: deny-all}}]}
+`
+	const ofClients = `---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: to-shop, namespace: web}
+spec:
+  policyTypes: [Egress]
+  egress: [{to: [{namespaceSelector: {}, podSelector: {matchLabels: {app: operator}}}], ports: [{port: 9443}]}]
+`
+	const names = "CiliumNetworkPolicy only-9443, GlobalNetworkPolicy deny-all, NetworkPolicy web/clients"
+	server := strings.Replace(fmt.Sprintf(chart, "127.0.0.1:1/operator"), "targetPort: 9443", "targetPort: webhook", 1)
+	for name, tc := range map[string]struct {
+		policies, mode string
+		want           []string
+	}{
+		"a server": {plugins, "server", []string{names, "Redis", "port 8484", "clients at port 28", "own Pods at port 2"}},
+		"a worker": {plugins, "worker", []string{names, "Redis", "port 8484"}},
+		"an ordinary policy of another namespace": {ofClients, "server", []string{"web/to-shop"}},
+	} {
+		file := writeFile(t, "all.yaml", server+tc.policies)
+		code, stdout, stderr := podlease(t, nil, "adopt", "--command=/manager", "--mode", tc.mode, "-f", file)
+		for _, want := range tc.want {
+			if code != 0 || !strings.Contains(strings.Join(strings.Fields(stdout), " "), want) {
+				t.Errorf("%s: exit code %d, want 0 and %q in:\n%s%s", name, code, want, stdout, stderr)
+			}
+		}
+	}
+}
+
+func TestAdoptSaysThatAContainerHasNoImage(t *testing.T) {
+	if code, stdout := adoptChart(t, ""); code != 1 || strings.Contains(stdout, "<nil>") {
+		t.Errorf("exit code %d, want 1 and a reason:\n%s", code, stdout)
 	}
 }
 

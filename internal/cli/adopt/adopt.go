@@ -150,6 +150,7 @@ func Decide(facts Facts, wish Wish) Plan {
 
 	p.warnAboutElector()
 	p.warnAboutHookAccount()
+	p.warnAboutForeignPolicies()
 	p.openPorts()
 	p.runWebhookChecks()
 
@@ -184,6 +185,8 @@ func (p *planner) planForAdopted() {
 // newPlanner returns a planner that has made all choices that do not depend on the image.
 func newPlanner(facts Facts, wish Wish) *planner {
 	p := &planner{Facts: facts, wish: wish, cluster: advice.ClusterOf(facts.Beside)}
+	// The policy of a client's namespace can close a port too.
+	p.cluster.Policies = append(p.cluster.Policies, all[*networkingv1.NetworkPolicy](facts.Elsewhere)...)
 	p.cluster.Monitors = all[*advice.Monitor](slices.Concat(facts.Beside, facts.Elsewhere))
 	p.today, _ = advice.AsWorkload(facts.Workload)
 	p.Plan = Plan{

@@ -63,6 +63,8 @@ func (p *planner) chooseCommand() {
 	case p.wish.Command != "":
 		p.set(annotations.Command, p.wish.Command)
 	case !p.lacksCommand():
+	case p.today.App.Image == "":
+		p.block("container %q has no image: give adopt the whole workload, and not a patch", p.today.AppName())
 	case len(p.Image) == 0:
 		p.askForCommand("adopt cannot read its image: %v", p.ImageError)
 	default:

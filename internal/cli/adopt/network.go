@@ -1,26 +1,72 @@
 package adopt
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/cli/manifest"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
+
+// sidecarEgress is what each sidecar must reach.
+const sidecarEgress = "DNS, the Redis nodes and the API server"
 
 // openEgress adds a step for NetworkPolicies that limit the Pods' egress. It is the first step,
 // because such a policy can keep all new Pods from reaching Redis.
 func (p *planner) openEgress() {
 	if names := p.today.EgressPolicies(p.cluster); len(names) > 0 {
-		p.Steps = append(p.Steps, byHand("Allow the Pods to reach DNS, the Redis nodes and the API server. "+
-			"NetworkPolicy %s limits their egress.", strings.Join(names, ", ")))
+		p.Steps = append(p.Steps, byHand("Allow the Pods to reach %s. NetworkPolicy %s limits their egress.",
+			sidecarEgress, strings.Join(names, ", ")))
 	}
 }
 
-// openPorts puts the missing NetworkPolicies before all other steps, and ends the way back with their
-// deletion. They fit each Service as it is today, and as the optional steps leave it.
-func (p *planner) openPorts() {
+// duringSteps is like afterSteps, but has each Service twice: as it is today, and as the optional
+// steps leave it. The open ports must fit both.
+func (p *planner) duringSteps() (advice.Workload, advice.Cluster) {
 	w, cluster := p.afterSteps()
 	for _, s := range p.services {
 		cluster.Services = append(cluster.Services, withNamespace(s, w.Namespace))
 	}
+	return w, cluster
+}
+
+// warnAboutForeignPolicies names the policies whose rules adopt cannot read, and all that they must
+// allow. It includes those of other namespaces, which can limit the egress of clients.
+func (p *planner) warnAboutForeignPolicies() {
+	var names []string
+	for _, policy := range all[*manifest.ForeignPolicy](slices.Concat(p.Beside, p.Elsewhere)) {
+		names = append(names, policy.Describe(p.Namespace))
+	}
+	if len(names) == 0 {
+		return
+	}
+
+	w, cluster := p.duringSteps()
+	var forClients, forPeers []string
+	for _, port := range cluster.NeededPorts(w.Outline) {
+		if number := strconv.Itoa(int(port.Number)); port.Peer {
+			forPeers = append(forPeers, number)
+		} else {
+			forClients = append(forClients, number)
+		}
+	}
+	ingress := "the API server at port " + podsettings.ValueIn(w.Template.Annotations, annotations.HTTPPort)
+	if w.Forwards() {
+		ingress = fmt.Sprintf("clients at port %s, the %s's own Pods at port %s (also for egress), and %s",
+			strings.Join(forClients, " and "), p.Kind, strings.Join(forPeers, " and "), ingress)
+	}
+	p.warn("adopt cannot judge %s: if such a policy limits these Pods or their clients, first allow %s; "+
+		"also let the Pods reach %s", strings.Join(names, ", "), ingress, sidecarEgress)
+}
+
+// openPorts puts the missing NetworkPolicies before all other steps, and ends the way back with their
+// deletion.
+func (p *planner) openPorts() {
+	w, cluster := p.duringSteps()
 	p.addedPolicies = w.MissingPolicies(cluster)
 	if len(p.addedPolicies) == 0 {
 		return

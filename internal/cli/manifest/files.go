@@ -16,7 +16,8 @@ import (
 const Stdin = "-"
 
 // Files returns the files that kubectl reads for a value of --filename: a file, a directory, a
-// pattern, a URL, or a list of them with commas.
+// pattern, a URL, or a list of them with commas. It also returns a directory's kustomization if that
+// has no extension.
 func Files(value string, recursive bool) (files []string, err error) {
 	names := []string{value}
 	if _, err := os.Stat(value); err != nil {
@@ -38,6 +39,12 @@ func Files(value string, recursive bool) (files []string, err error) {
 		}
 	}
 	return files, nil
+}
+
+// IsKustomization reports whether Kustomize would take the file for its instructions. [Read] follows
+// none of them.
+func IsKustomization(file string) bool {
+	return slices.Contains([]string{"kustomization.yaml", "kustomization.yml", "Kustomization"}, filepath.Base(file))
 }
 
 // ReadFile is [Read] for a name that [Files] has returned.
@@ -67,7 +74,8 @@ func filesAt(root string, recursive bool) (files []string, err error) {
 			return err
 		case entry.IsDir() && path != root && !recursive:
 			return filepath.SkipDir
-		case !entry.IsDir() && slices.Contains([]string{".json", ".yaml", ".yml"}, filepath.Ext(path)):
+		case entry.IsDir():
+		case slices.Contains([]string{".json", ".yaml", ".yml"}, filepath.Ext(path)), IsKustomization(path):
 			files = append(files, path)
 		}
 		return nil

@@ -3,6 +3,7 @@ package manifest
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -40,6 +41,33 @@ func foreign(kind metav1.TypeMeta, document []byte) *Foreign {
 		found.Spec.WorkloadRef.Name == "" && other.Spec.JobTemplate == nil {
 		return nil
 	}
+	found.TypeMeta = kind
+	return &found
+}
+
+// ForeignPolicy is a network policy of a kind whose rules podlease cannot read, such as one of Cilium
+// or Calico.
+type ForeignPolicy struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata"`
+}
+
+// Describe names the policy for a message, with its namespace unless that is the given one.
+func (f *ForeignPolicy) Describe(namespace string) string {
+	if f.Namespace == "" || f.Namespace == namespace {
+		return f.Kind + " " + f.Name
+	}
+	return f.Kind + " " + f.Namespace + "/" + f.Name
+}
+
+// foreignPolicy returns nil unless an unknown kind is a network policy. The kinds of all well-known
+// plugins end in NetworkPolicy.
+func foreignPolicy(kind metav1.TypeMeta, document []byte) *ForeignPolicy {
+	if !strings.HasSuffix(kind.Kind, "NetworkPolicy") {
+		return nil
+	}
+	var found ForeignPolicy
+	_ = json.Unmarshal(document, &found) // it can only cause a warning, so a wrong field stops no plan
 	found.TypeMeta = kind
 	return &found
 }

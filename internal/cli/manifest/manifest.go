@@ -44,8 +44,8 @@ type reader struct {
 }
 
 // Read returns the workloads, Services, claims, autoscalers, NetworkPolicies, LimitRanges, quotas,
-// ServiceAccounts and monitors of all documents. A workload of another kind is a [Foreign]. Read
-// skips all other objects.
+// ServiceAccounts and monitors of all documents. A workload of another kind is a [Foreign], and a
+// network policy of another kind is a [ForeignPolicy]. Read skips all other objects.
 func Read(from io.Reader) ([]metav1.Object, error) {
 	text, err := io.ReadAll(io.LimitReader(from, maxSize+1))
 	if err != nil {
@@ -107,6 +107,9 @@ func (r *reader) decode(value []byte, kind metav1.TypeMeta, lists int) error {
 	if object == nil {
 		if other := foreign(kind, value); other != nil {
 			r.objects = append(r.objects, other)
+		}
+		if policy := foreignPolicy(kind, value); policy != nil {
+			r.objects = append(r.objects, policy)
 		}
 		if kind.GroupVersionKind().Group == advice.MonitorGroup && strings.HasSuffix(kind.Kind, "Monitor") {
 			monitor := &advice.Monitor{TypeMeta: kind}
