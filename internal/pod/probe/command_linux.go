@@ -45,7 +45,7 @@ func RunCommand(ctx context.Context, argv, env []string, stdout, stderr io.Write
 	case err = <-ended:
 	case <-ctx.Done():
 		select {
-		case <-ended:
+		case err = <-ended:
 		case <-time.After(exitTimeout):
 			if len(started) > 0 { // with little CPU time, this process could exit before Cancel has run
 				_ = killGroup(<-started)
