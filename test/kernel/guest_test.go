@@ -1,4 +1,4 @@
-// Package kernel_test runs a Pod's programs under their memory limits, on a kernel with cgroup v2.
+// Package kernel_test runs a Pod's programs under their limits, on a kernel with cgroup v2.
 // The test program is the first process of a virtual machine, which hack/test-kernel starts. It plays
 // the kubelet, the clients and the app. All addresses exist only in that machine.
 package kernel_test
@@ -17,9 +17,12 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/testkit/exectest"
 )
 
 func TestMain(m *testing.M) {
+	exectest.BusyMain()
 	if os.Getenv("PODLEASE_TEST_GUEST") == "" {
 		fmt.Println("skipped: these tests need the virtual machine of make test-kernel")
 		return

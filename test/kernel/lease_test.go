@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,12 +13,17 @@ import (
 	"github.com/podlease/podlease/internal/testkit/tcpload"
 )
 
+// installTool copies podlease exec to the folder that all Pods share.
+var installTool = sync.OnceFunc(func() {
+	check(os.MkdirAll(podview.ToolDir, 0o755))
+	run("/podlease-exec install " + podview.ToolPath)
+})
+
 func TestACommandStopsBeforeTheNextOneStarts(t *testing.T) {
 	// The work runs in a daemon, and ignores SIGTERM.
 	const script = `trap '' TERM
 		busybox setsid busybox sh -c 'while echo $HOSTNAME >>/tmp/work; do busybox usleep 50000; done' & wait`
-	check(os.MkdirAll(podview.ToolDir, 0o755))
-	run("/podlease-exec install " + podview.ToolPath)
+	installTool()
 	writers := func() []string {
 		work, _ := os.ReadFile("/tmp/work")
 		return slices.Compact(strings.Fields(string(work)))

@@ -45,14 +45,17 @@ var outageStory = story{"forward-outage",
 // forwarded is a patch for app.apply.
 const forwarded = "template: {metadata: {annotations: {podlease.io/forward: http}}}"
 
+// restricted is the field that a container needs under restricted Pod Security.
+const restricted = "securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, " +
+	"seccompProfile: {type: RuntimeDefault}}"
+
 // patience is how long a client waits for a reply.
 const patience = 20 * time.Second
 
 // startForwarded starts nginx under restricted Pod Security, with a Service that selects all Pods.
 func (a *app) startForwarded(patches ...string) string {
 	a.kubectl("label", "namespace", a.namespace, "pod-security.kubernetes.io/enforce=restricted")
-	a.startNginx(append(patches, forwarded, container("securityContext: {allowPrivilegeEscalation: false, "+
-		"capabilities: {drop: [ALL]}, seccompProfile: {type: RuntimeDefault}}"))...)
+	a.startNginx(append(patches, forwarded, container(restricted))...)
 	a.selectPods("app=nginx")
 	return a.server()
 }

@@ -25,7 +25,9 @@ var _ = Describe("A real app", Label("apps"), ownCluster, Ordered, ContinueOnFai
 		redisReady(ctx)
 	}, NodeTimeout(5*timeout))
 
-	Describe("beside others", func() { together(slices.Concat(changeStories, exampleStories, healthStories)...) })
+	Describe("beside others", func() {
+		together(slices.Concat(changeStories, exampleStories, healthStories, []story{fuseStory})...)
+	})
 	Describe("alone", func() { together(drainStory) }) // a cordoned node would move the roles of other apps
 	Describe("behind the forwarder", Label("forward"), func() {
 		Describe("beside others", func() { inTurns(forwardersAtOnce, forwardStories) })

@@ -4,10 +4,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/podlease/podlease/internal/testkit/exectest"
@@ -22,59 +20,51 @@ var busyRuns = flag.Int("exec.busy", 0, "measure busy apps at their CPU limit, w
 // busyAtOnce is how many runs share the machine. Together they use half a core.
 const busyAtOnce = 5
 
-// busyApp returns a script that works in $ALIVE. It gets busy when the file $ALIVE.gate is unlocked.
-type busyApp func(alive string) string
+// busyShape returns the script that runs an app.
+type busyShape func(exectest.BusyApp) string
 
-func busyThreads(n int) busyApp {
-	return func(alive string) string {
-		return "exec '" + strings.Join(exectest.BusyApp(n, alive+".gate", alive), "' '") + "'"
-	}
+func quoted(words []string) string { return "'" + strings.Join(words, "' '") + "'" }
+
+func busyThreads(n int) busyShape {
+	return func(app exectest.BusyApp) string { return "exec " + quoted(app.Command(n)) }
 }
 
 // busyProcesses puts the first ownGroups of its processes into a group each.
-func busyProcesses(n, ownGroups int) busyApp {
-	return func(string) string {
-		return fmt.Sprintf(`trap "" TERM
-work='flock -s "$ALIVE.gate" true; while echo >&8; do i=0; while [ $((i += 1)) -lt 500 ]; do :; done; done'
-for n in $(seq %d); do if [ $n -le %d ]; then setsid sh -c "$work" & else sh -c "$work" & fi; done
-echo >&8; wait`, n, ownGroups)
+func busyProcesses(n, ownGroups int) busyShape {
+	return func(app exectest.BusyApp) string {
+		return fmt.Sprintf(`for n in $(seq %d); do $([ $n -gt %d ] || echo setsid) %s & done; trap "" TERM; %s`,
+			n, ownGroups, quoted(app.Command(1)), busyThreads(0)(app))
 	}
 }
 
 // busyPod is a sidecar, and a container whose app is not busy yet.
 type busyPod struct {
 	*command
-	dir     lockDir
+	app     exectest.BusyApp
 	sidecar *sidecartest.Sidecar
 	limit   cpuLimit
-	gate    *os.File
 	next    []string // the flags of a successor
 }
 
-func startBusyPods(ctx context.Context, n int, app busyApp, lease time.Duration) (pods []*busyPod) {
+func startBusyPods(ctx context.Context, n int, shape busyShape, lease time.Duration) (pods []*busyPod) {
 	GinkgoHelper()
 	for range n {
 		redis, ttl := nodes(1), "--ttl="+lease.String()
-		p := &busyPod{dir: newLockDir(), limit: newCPULimit(1000), next: contend("next", redis, ttl)}
+		p := &busyPod{app: exectest.NewBusyApp(GinkgoTB()), limit: newCPULimit(1000), next: contend("next", redis, ttl)}
 		p.sidecar = sidecar("first", redis, "--require-command", ttl)
-		var err error
-		p.gate, err = os.Create(p.dir.file("old.alive.gate"))
-		Expect(err).NotTo(HaveOccurred())
-		Expect(syscall.Flock(int(p.gate.Fd()), syscall.LOCK_EX)).To(Succeed())
-		script := `exec 8>>"$ALIVE"; flock 8; echo "began $PODLEASE_FENCING_TOKEN" >>"$LOG"` + "\n" +
-			app(p.dir.file("old.alive"))
-		p.command = p.dir.startIn(p.limit.container(), "old", script, follow(p.sidecar)...)
-		Eventually(os.ReadFile).WithArguments(p.alive).WithContext(ctx).ShouldNot(BeEmpty())
+		script := `exec 8>>"$ALIVE"; flock 8; echo "began $PODLEASE_FENCING_TOKEN" >>"$LOG"; ` + shape(p.app)
+		p.command = newLockDir().startIn(p.limit.container(), "old", script, follow(p.sidecar)...)
+		Eventually(p.app.HasWorked).WithContext(ctx).Should(BeTrue())
 		pods = append(pods, p)
 	}
-	time.Sleep(4 * time.Second) // the guard finds the groups
+	time.Sleep(8 * time.Second) // all processes start, and the guard finds their groups
 	return pods
 }
 
 func (p *busyPod) getBusy() {
 	GinkgoHelper()
 	p.limit.set(100)
-	Expect(p.gate.Close()).To(Succeed())
+	p.app.GetBusy()
 }
 
 // These specs write the table in docs/performance.md. With -exec.programs, they measure a release.
@@ -85,30 +75,33 @@ var _ = Describe("A busy app at 100m", func() {
 		}
 	})
 
-	DescribeTable("whose sidecar is killed", func(ctx SpecContext, app busyApp, lease time.Duration, promised bool) {
+	DescribeTable("whose sidecar is killed", func(ctx SpecContext, shape busyShape, lease time.Duration, promised bool) {
 		var gaps []time.Duration // from the old app's last work to the next one's start
 		for len(gaps) < *busyRuns {
-			pods := startBusyPods(ctx, min(busyAtOnce, *busyRuns-len(gaps)), app, lease)
-			var successors []*command
+			pods := startBusyPods(ctx, min(busyAtOnce, *busyRuns-len(gaps)), shape, lease)
+			var successors []exectest.BusyApp
+			var commands []*command
 			for _, p := range pods {
-				successors = append(successors, p.dir.start("next", begins, p.next...))
+				next := exectest.NewBusyApp(GinkgoTB())
+				successors = append(successors, next)
+				commands = append(commands, p.command, newLockDir().start("next", busyThreads(0)(next), p.next...))
 				p.getBusy()
 				p.sidecar.Crash()
 			}
 			for i, next := range successors {
-				Eventually(next.readLog).WithContext(ctx).ShouldNot(BeEmpty())
-				began, err := os.Stat(next.log)
-				Expect(err).NotTo(HaveOccurred())
-				gaps = append(gaps, began.ModTime().Sub(pods[i].lastWork(ctx)).Round(10*time.Millisecond))
-				next.end()
-				pods[i].end()
+				Eventually(next.HasWorked).WithContext(ctx).Should(BeTrue())
+				Eventually(pods[i].running).WithContext(ctx).WithTimeout(5 * time.Minute).Should(BeFalse())
+				gaps = append(gaps, pods[i].app.GapBefore(next))
+			}
+			for _, c := range commands {
+				c.end()
 			}
 		}
 
 		slices.Sort(gaps)
 		overlaps, _ := slices.BinarySearch(gaps, 0)
-		fmt.Printf("\n%s: two apps worked in %d of %d runs; gaps from %v to %v\n",
-			CurrentSpecReport().LeafNodeText, overlaps, len(gaps), gaps[0], gaps[len(gaps)-1])
+		fmt.Printf("\n%s: two apps worked in %d of %d runs; gaps from %.2f to %.2f s\n",
+			CurrentSpecReport().LeafNodeText, overlaps, len(gaps), gaps[0].Seconds(), gaps[len(gaps)-1].Seconds())
 		if promised {
 			Expect(overlaps).To(BeZero())
 		}
@@ -119,11 +112,11 @@ var _ = Describe("A busy app at 100m", func() {
 		Entry("100 processes in 51 groups, TTL 4 s", busyProcesses(100, 50), 4*time.Second, false),
 	)
 
-	DescribeTable("that is healthy for 20 s", func(ctx SpecContext, app busyApp, lease time.Duration) {
+	DescribeTable("that is healthy for 20 s", func(ctx SpecContext, shape busyShape, lease time.Duration) {
 		var restarts []int
 		total := 0
 		for len(restarts) < *busyRuns {
-			pods := startBusyPods(ctx, min(busyAtOnce, *busyRuns-len(restarts)), app, lease)
+			pods := startBusyPods(ctx, min(busyAtOnce, *busyRuns-len(restarts)), shape, lease)
 			for _, p := range pods {
 				p.getBusy()
 			}
