@@ -444,6 +444,30 @@ var _ = Describe("With a fixed certificate authority", Serial, func() {
 	})
 })
 
+var _ = Describe("Without the ValidatingWebhookConfiguration", Serial, func() {
+	It("a new replica admits Pods, and gives its authority to a restored configuration", func(ctx SpecContext) {
+		configurations := admin.AdmissionregistrationV1().ValidatingWebhookConfigurations()
+		check, err := configurations.Get(ctx, "podlease", metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		stopReplicas()
+		Expect(objects.Delete(ctx, check)).To(Succeed())
+		DeferCleanup(func(ctx SpecContext) {
+			check.ResourceVersion, check.UID, check.Webhooks[0].ClientConfig.CABundle = "", "", nil
+			Expect(objects.Create(ctx, check)).To(Succeed())
+			Eventually(configurations.Get).WithArguments(ctx, check.Name, metav1.GetOptions{}).
+				Should(HaveField("Webhooks", HaveEach(HaveField("ClientConfig.CABundle", Not(BeEmpty())))))
+		})
+
+		for range 2 { // startReplicas would wait without a limit
+			r := launchReplica(token(ctx, system, "podlease-controller", nil))
+			r.endpoint.Store(true)
+			Eventually(r.ready).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), r.process.Output)
+		}
+		Eventually(create).WithArguments(ctx, namespace(ctx), pod()).
+			Should(HaveField("Spec.InitContainers", Not(BeEmpty())))
+	})
+})
+
 var _ = Describe("Pods with large annotations", Serial, func() {
 	It("take little of the controller's memory", func(ctx SpecContext) {
 		stopReplicas()

@@ -201,15 +201,13 @@ func (r *Renewer) trustAll(ctx context.Context, m material) error {
 		return nil
 	}
 	meta := metav1.ObjectMeta{Name: r.Configuration}
-	for _, object := range []client.Object{
-		&admissionregistrationv1.MutatingWebhookConfiguration{ObjectMeta: meta},
-		&admissionregistrationv1.ValidatingWebhookConfiguration{ObjectMeta: meta},
-	} {
-		if err := r.trust(ctx, object, wanted); err != nil {
-			return err
-		}
+	if err := r.trust(ctx, &admissionregistrationv1.MutatingWebhookConfiguration{ObjectMeta: meta}, wanted); err != nil {
+		return err
 	}
-	return nil
+	// A user may have deleted the check of workloads, which Pods do not need. An error would leave each
+	// new replica without a certificate, and so no Pod with the sidecar could start.
+	check := &admissionregistrationv1.ValidatingWebhookConfiguration{ObjectMeta: meta}
+	return client.IgnoreNotFound(r.trust(ctx, check, wanted))
 }
 
 // serve replaces the server's certificate. If the server already has one, serve first gives the API
