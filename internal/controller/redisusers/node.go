@@ -62,7 +62,8 @@ func NewNode(address string) (*Node, error) {
 	options.Protocol = 2
 	options.DisableIdentity = true
 	options.PoolSize = 1
-	options.MaxRetries = -1 // none
+	options.PipelinePoolSize = -1 // otherwise pipelines get a second connection
+	options.MaxRetries = -1       // none
 	options.DialerRetries = 1
 	options.ConnMaxIdleTime = -1 // no limit
 	options.DialTimeout = callTimeout

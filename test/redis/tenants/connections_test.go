@@ -2,7 +2,9 @@ package tenants_test
 
 import (
 	"fmt"
+	"strings"
 
+	"github.com/podlease/podlease/internal/controller/redisusers"
 	"github.com/podlease/podlease/internal/testkit/redistest"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -34,5 +36,18 @@ var _ = Describe("The metric of the connections", func() {
 		}
 		Eventually(connections).WithContext(ctx).Should(HaveEach(
 			BeNumerically("~", before[0]+6, 3.5)), "two for each sidecar; the test has connections too")
+	})
+})
+
+var _ = Describe("The controller", func() {
+	It("keeps one connection to each node, also after it has written users", func(ctx SpecContext) {
+		q := newQuorum(ctx, private)
+		shop := q.tenant(ctx, "shop")
+		for _, s := range q.servers {
+			Eventually(shop.canLogIn(s)).WithContext(ctx).Should(Succeed())
+			clients, err := s.Client().ClientList(ctx).Result()
+			Expect(err).NotTo(HaveOccurred())
+			Expect(strings.Count(clients, " user="+redisusers.Controller+" ")).To(Equal(1), clients)
+		}
 	})
 })
