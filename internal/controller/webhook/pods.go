@@ -225,8 +225,10 @@ func (p *Pods) limitRanges(ctx context.Context, namespace string) (found []*core
 	return found
 }
 
-// patch returns the difference between the two Pods. It keeps the fields of a newer API server that
-// podlease does not know, because neither Pod has them.
+// patch returns the difference between the two Pods. Neither has the fields of a newer API server
+// that podlease does not know, so the patch does not name them. It compares lists by position: if
+// podlease moves the entries of a list, such a field keeps its index and ends up in another entry,
+// or is removed with the entry at that index.
 func patch(before, after *corev1.Pod) (admission.Response, error) {
 	old, err := json.Marshal(before)
 	if err != nil {
