@@ -250,6 +250,11 @@ spec:
       variables.oldAnnotations.all(k, k.startsWith('podlease.io/') || k == 'controller.kubernetes.io/pod-deletion-cost' ||
       k in variables.annotations)
     message: the controller may change no annotations of other programs
+  # Otherwise the controller could allow itself to change Ready, see below.
+  - expression: >-
+      variables.kind != 'pods' ||
+      variables.annotations[?'podlease.io/readiness'] == variables.oldAnnotations[?'podlease.io/readiness']
+    message: the controller may not change the annotation podlease.io/readiness
   - expression: >-
       variables.kind != 'pods' ||
       variables.now.?status.orValue({}).all(k, k == 'conditions' ||
@@ -258,15 +263,15 @@ spec:
       variables.conditions.filter(c, !(c.type in ['podlease.io/command-works', 'Ready'])) ==
       variables.oldConditions.filter(c, !(c.type in ['podlease.io/command-works', 'Ready']))
     message: the controller may change nothing of a Pod's status but the conditions podlease.io/command-works and Ready
+  # This rule reads the annotation, as the controller does. The sidecar's probe would not do, because a mesh rewrites it.
   - expression: >-
       variables.kind != 'pods' ||
       variables.conditions.filter(c, c.type == 'Ready') == variables.oldConditions.filter(c, c.type == 'Ready') ||
       variables.oldConditions.filter(c, c.type == 'Ready').map(c, c.status) == ['True'] &&
       variables.conditions.filter(c, c.type == 'Ready').map(c, c.status) == ['False'] &&
       variables.oldLabels[?'{{ .Values.roleLabel }}'].orValue('') == 'standby' &&
-      (variables.before.spec.?readinessGates.orValue([]).exists(g, g.conditionType == 'podlease.io/active') ||
-      variables.before.spec.?initContainers.orValue([]).exists(c, c.name == 'podlease-forwarder' ||
-      c.name == 'podlease' && c.?readinessProbe.?httpGet.?path.orValue('') == '/leader'))
+      (variables.oldAnnotations[?'podlease.io/readiness'].orValue('') in ['active', 'gate'] ||
+      variables.before.spec.?initContainers.orValue([]).exists(c, c.name == 'podlease-forwarder'))
     message: the controller may change the condition Ready only from True to False, and only on a standby that has a forwarder or is Ready only while active
   - expression: >-
       !variables.kind.endsWith('webhookconfigurations') ||

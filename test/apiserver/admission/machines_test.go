@@ -46,15 +46,32 @@ func startMachine(ctx context.Context, name string, leaseSeconds int32) *machine
 	return m
 }
 
-// readyForwarder creates a Ready Pod with a forwarder. It has no address, so it never answers.
-func readyForwarder(ctx context.Context, ns, node, name string, pairs ...string) *corev1.Pod {
+// forwarding creates a running Pod with a forwarder. It has no address, so it never answers.
+func forwarding(ctx context.Context, ns, node, name string, pairs ...string) *corev1.Pod {
 	GinkgoHelper()
 	p := pod(append(pairs, "forward", "http", "lock", ns+"/web")...)
 	p.Labels, p.Spec.NodeName = map[string]string{"app": "web", "name": name}, node
 	p.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}
 	p = admitted(ctx, ns, p)
-	Expect(patchStatus(ctx, admin, p, `{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}],
-		"initContainerStatuses":[{"name":"podlease-forwarder"}]}}`)).To(Succeed())
+	Expect(patchStatus(ctx, admin, p,
+		`{"status":{"phase":"Running","initContainerStatuses":[{"name":"podlease-forwarder"}]}}`)).To(Succeed())
+	return p
+}
+
+// readyForwarder is forwarding for a Pod that is Ready.
+func readyForwarder(ctx context.Context, ns, node, name string, pairs ...string) *corev1.Pod {
+	GinkgoHelper()
+	p := forwarding(ctx, ns, node, name, pairs...)
+	Expect(patchStatus(ctx, admin, p, `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`)).To(Succeed())
+	return p
+}
+
+// besideIstio adds Istio's native proxy, so podlease sends the sidecar's probes through it.
+func besideIstio(p *corev1.Pod) *corev1.Pod {
+	p.Spec.InitContainers = []corev1.Container{{
+		Name: "istio-proxy", Image: "proxyv2", RestartPolicy: new(corev1.ContainerRestartPolicyAlways),
+		Env: []corev1.EnvVar{{Name: "PROXY_CONFIG", Value: "{}"}},
+	}}
 	return p
 }
 
@@ -146,13 +163,18 @@ var _ = Describe("The token of the controller", func() {
 		standby, holder := readyForwarder(ctx, ns, "", "standby"), readyForwarder(ctx, ns, "", "holder")
 		activate(ctx, holder, 1)
 		Eventually(set).WithArguments(holder, notReady).Should(refused, "the holder")
-		without := admitted(ctx, ns, pod())
-		Expect(patchStatus(ctx, admin, without, `{"status":{"conditions":[`+ready+`]}}`)).To(Succeed())
-		Expect(set(without, notReady)).To(refused, "a Pod without a forwarder")
+		for _, p := range []*corev1.Pod{pod(), besideIstio(pod()), pod("readiness", "participating")} {
+			without := admitted(ctx, ns, p)
+			Expect(patchStatus(ctx, admin, without, `{"status":{"conditions":[`+ready+`]}}`)).To(Succeed())
+			Expect(set(without, notReady)).To(refused, "a Pod without a forwarder")
+		}
 		for _, how := range []string{"active", "gate"} {
-			gated := admitted(ctx, ns, pod("readiness", how))
-			Expect(patchStatus(ctx, admin, gated, `{"status":{"conditions":[`+ready+`]}}`)).To(Succeed())
-			Expect(set(gated, notReady)).To(Succeed(), "a standby with readiness: "+how)
+			for _, p := range []*corev1.Pod{pod("readiness", how), besideIstio(pod("readiness", how))} {
+				gated := admitted(ctx, ns, p)
+				Expect(patchStatus(ctx, admin, gated, `{"status":{"conditions":[`+ready+`]}}`)).To(Succeed())
+				Expect(set(gated, notReady)).To(Succeed(), "a standby with readiness: %s, whose probe asks %s",
+					how, sidecar(gated).ReadinessProbe.HTTPGet.Path)
+			}
 		}
 		for _, other := range []string{
 			`{"type":"Ready","status":"Unknown"}`, `{"type":"Ready","status":"True","reason":"Other"}`,
@@ -163,6 +185,16 @@ var _ = Describe("The token of the controller", func() {
 		Expect(set(standby, `{"type":"podlease.io/command-works","status":"True"}`)).To(Succeed())
 		Expect(set(standby, notReady)).To(Succeed())
 		Expect(set(standby, ready)).To(refused, "the way back")
+	})
+
+	It("cannot change the annotation that allows a mark", func(ctx SpecContext) {
+		for _, c := range []struct {
+			pod   *corev1.Pod
+			value string
+		}{{pod(), `"active"`}, {pod("readiness", "none"), `"gate"`}, {pod("readiness", "active"), "null"}} {
+			patch := `{"metadata":{"annotations":{"podlease.io/readiness":` + c.value + `}}}`
+			Expect(patchStatus(ctx, controller, admitted(ctx, ns, c.pod), patch)).To(Satisfy(refusedByPolicy), patch)
+		}
 	})
 
 	It("reads the Leases of nodes, and no others", func(ctx SpecContext) {
