@@ -242,6 +242,11 @@ func TrimSecret(object any) (any, error) {
 	if !ok {
 		return object, nil
 	}
+	// client-go transforms each object of a streamed list twice. With the digest of a digest, the
+	// controller would take each Secret as outdated.
+	if _, trimmed := secret.Data[digestKey]; trimmed {
+		return secret, nil
+	}
 	trimmed := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: secret.Namespace, Name: secret.Name, UID: secret.UID, ResourceVersion: secret.ResourceVersion,
