@@ -68,7 +68,6 @@ type app struct {
 	machines   *machines.Controller
 	pauses     roles.Pauses
 	caches     []kindCache
-	handlers   handlers
 	term       atomic.Pointer[term] // the current or the next one
 	started    atomic.Bool          // all parts exist
 	draining   atomic.Bool
@@ -165,6 +164,7 @@ func (a *app) newManager() error {
 		Scheme:                  a.scheme,
 		Logger:                  a.log,
 		Cache:                   a.cacheOptions(),
+		NewCache:                newSharedCache,
 		MapperProvider:          discovered,
 		Metrics:                 server.Options{BindAddress: "0"},                     // see addServers
 		Controller:              ctrlconfig.Controller{SkipNameValidation: new(true)}, // each term repeats the names

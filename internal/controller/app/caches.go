@@ -1,15 +1,13 @@
 package app
 
 import (
-	"errors"
+	"context"
 	"fmt"
-	"sync"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -22,7 +20,7 @@ import (
 
 // cacheOptions limit the main cache to injected Pods, and to the fields that the controllers read.
 func (a *app) cacheOptions() cache.Options {
-	return cache.Options{NewInformer: a.handlers.newInformer, ByObject: map[client.Object]cache.ByObject{
+	return cache.Options{ByObject: map[client.Object]cache.ByObject{
 		&corev1.Pod{}: {
 			Label:     labels.SelectorFromSet(labels.Set{annotations.Injected: annotations.True}),
 			Transform: podcache.Trim(a.File.RoleLabel),
@@ -46,12 +44,11 @@ func (a *app) cacheOf(object client.Object, namespace, name string, transform to
 		Scheme: a.scheme, Mapper: a.manager.GetRESTMapper(), HTTPClient: a.manager.GetHTTPClient(),
 		DefaultFieldSelector: fields.OneTermEqualSelector("metadata.name", name),
 		DefaultTransform:     transform,
-		NewInformer:          a.handlers.newInformer,
 	}
 	if namespace != "" {
 		options.DefaultNamespaces = map[string]cache.Config{namespace: {}}
 	}
-	c, err := cache.New(a.rest, options)
+	c, err := newSharedCache(a.rest, options)
 	if err != nil {
 		return nil, fmt.Errorf("create the cache of %T %s: %w", object, name, err)
 	}
@@ -62,7 +59,7 @@ func (a *app) cacheOf(object client.Object, namespace, name string, transform to
 // optionalCache returns a cache that nothing waits for, so the controller also works without the
 // right to fill it. In the main cache, one kind that cannot be listed would stop all controllers.
 func (a *app) optionalCache() (cache.Cache, error) {
-	c, err := cache.New(a.rest, cache.Options{
+	c, err := newSharedCache(a.rest, cache.Options{
 		Scheme: a.scheme, Mapper: a.manager.GetRESTMapper(), HTTPClient: a.manager.GetHTTPClient(),
 		DefaultTransform: cache.TransformStripManagedFields(),
 	})
@@ -77,43 +74,43 @@ type inAllReplicas struct{ cache.Cache }
 
 func (inAllReplicas) NeedLeaderElection() bool { return false }
 
-// handlers are the event handlers of a term's controllers. The caches outlive the term, and
-// controller-runtime never removes a handler, so each old term would stay in memory.
-type handlers struct {
-	mu     sync.Mutex
-	remove []func() error
-}
+// sharedCache is a cache that outlives some of the controllers that watch it. It removes each event
+// handler when the controller that has added it ends. controller-runtime never removes a handler, so
+// each old term would stay in memory. A controller that runs in all replicas keeps its handlers.
+type sharedCache struct{ cache.Cache }
 
-func (h *handlers) newInformer(source toolscache.ListerWatcher, object runtime.Object, resync time.Duration,
-	indexers toolscache.Indexers) toolscache.SharedIndexInformer {
-	return trackedInformer{toolscache.NewSharedIndexInformer(source, object, resync, indexers), h}
-}
-
-func (h *handlers) removeAll() (err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, remove := range h.remove {
-		err = errors.Join(err, remove())
-	}
-	h.remove = nil
-	return err
-}
-
-// trackedInformer records its handlers.
-type trackedInformer struct {
-	toolscache.SharedIndexInformer
-
-	all *handlers
-}
-
-func (i trackedInformer) AddEventHandlerWithOptions(handler toolscache.ResourceEventHandler,
-	options toolscache.HandlerOptions) (toolscache.ResourceEventHandlerRegistration, error) {
-	added, err := i.SharedIndexInformer.AddEventHandlerWithOptions(handler, options)
+func newSharedCache(server *rest.Config, options cache.Options) (cache.Cache, error) {
+	c, err := cache.New(server, options)
 	if err != nil {
 		return nil, err
 	}
-	i.all.mu.Lock()
-	defer i.all.mu.Unlock()
-	i.all.remove = append(i.all.remove, func() error { return i.RemoveEventHandler(added) })
+	return sharedCache{c}, nil
+}
+
+// GetInformer returns an informer whose handlers last until ctx ends. A controller's watch passes a
+// context that ends with the controller.
+func (c sharedCache) GetInformer(ctx context.Context, object client.Object,
+	options ...cache.InformerGetOption) (cache.Informer, error) {
+	informer, err := c.Cache.GetInformer(ctx, object, options...)
+	if err != nil {
+		return nil, err
+	}
+	return scopedInformer{Informer: informer, atEnd: func(f func()) { context.AfterFunc(ctx, f) }}, nil
+}
+
+// scopedInformer removes its handlers through atEnd.
+type scopedInformer struct {
+	cache.Informer
+
+	atEnd func(func())
+}
+
+func (i scopedInformer) AddEventHandlerWithOptions(handler toolscache.ResourceEventHandler,
+	options toolscache.HandlerOptions) (toolscache.ResourceEventHandlerRegistration, error) {
+	added, err := i.Informer.AddEventHandlerWithOptions(handler, options)
+	if err != nil {
+		return nil, err
+	}
+	i.atEnd(func() { _ = i.RemoveEventHandler(added) }) // it fails only for the handler of another informer
 	return added, nil
 }

@@ -1,9 +1,12 @@
 package app
 
 import (
+	"context"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -11,8 +14,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/diff"
 	toolscache "k8s.io/client-go/tools/cache"
+	cachetest "k8s.io/client-go/tools/cache/testing"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/podlease/podlease/internal/controller/config"
 	"github.com/podlease/podlease/internal/controller/roles"
@@ -91,4 +97,53 @@ func TestEachTransformOfACacheCanBeRepeated(t *testing.T) {
 			t.Errorf("the second transform changes a %T:\n%s", kind, diff.Diff(once, twice))
 		}
 	}
+}
+
+// oneInformer is a cache that has the same informer for each kind.
+type oneInformer struct {
+	cache.Cache
+
+	informer cache.Informer
+}
+
+func (c oneInformer) GetInformer(context.Context, client.Object, ...cache.InformerGetOption) (cache.Informer, error) {
+	return c.informer, nil
+}
+
+func (oneInformer) WaitForCacheSync(context.Context) bool { return true }
+
+func TestTheEndOfATermRemovesOnlyItsOwnHandlers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pods := cachetest.NewFakeControllerSource()
+		defer pods.Shutdown()
+		informer := toolscache.NewSharedIndexInformer(pods, &corev1.Pod{}, 0, nil)
+		go informer.RunWithContext(t.Context())
+		shared := sharedCache{oneInformer{informer: informer}}
+		watch := func(ctx context.Context) *atomic.Int32 {
+			var seen atomic.Int32
+			count := func(context.Context, *corev1.Pod) []string {
+				seen.Add(1)
+				return nil
+			}
+			events := source.TypedKind(shared, &corev1.Pod{}, handler.TypedEnqueueRequestsFromMapFunc(count))
+			if err := events.Start(ctx, nil); err != nil {
+				t.Fatal(err)
+			}
+			return &seen
+		}
+		create := func(name string) {
+			synctest.Wait()
+			pods.Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			synctest.Wait()
+		}
+
+		leading, lose := context.WithCancel(t.Context())
+		ofTerm, ofReplica := watch(leading), watch(t.Context())
+		create("during")
+		lose()
+		create("after")
+		if ofTerm.Load() != 1 || ofReplica.Load() != 2 {
+			t.Errorf("the term has seen %d Pods and the replica %d, want 1 and 2", ofTerm.Load(), ofReplica.Load())
+		}
+	})
 }

@@ -77,7 +77,7 @@ func (a *app) addTerms() error {
 				return err
 			}
 			logging.Warn(a.log, "no longer the leader, and still serving the webhooks")
-			if err := errors.Join(a.handlers.removeAll(), a.prepareTerm()); err != nil {
+			if err := a.prepareTerm(); err != nil {
 				return err
 			}
 		}

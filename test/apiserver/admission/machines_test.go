@@ -149,6 +149,43 @@ var _ = Describe("A machine without heartbeats", func() {
 	})
 })
 
+var _ = Describe("A replica that has lost the controller's Lease", Serial, func() {
+	const lease = "podlease-controller"
+	AfterEach(func(ctx SpecContext) {
+		stopReplicas()
+		Expect(admin.CoordinationV1().Leases(system).Delete(ctx, lease, metav1.DeleteOptions{})).To(Succeed())
+		startReplicas(ctx)
+	})
+
+	It("does not repeat another replica's mark that a kubelet has undone", func(ctx SpecContext) {
+		stopReplicas()
+		only, ns := startReplica(ctx), namespace(ctx)
+		activate(ctx, readyForwarder(ctx, ns, ns+"-a", "holder"), 1)
+		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(HaveLen(1), "only a leader binds it")
+
+		startMachine(ctx, ns+"-a", 400)
+		late := startMachine(ctx, ns+"-b", 40)
+		undone := forwarding(ctx, ns, late.name, "undone")
+		first := readyForwarder(ctx, ns, late.name, "first")
+		late.dead.Store(true)
+		taken := fmt.Appendf(nil, `{"spec":{"holderIdentity":"another","renewTime":%q}}`,
+			time.Now().UTC().Format(metav1.RFC3339Micro))
+		_, err := admin.CoordinationV1().Leases(system).Patch(ctx, lease, types.MergePatchType, taken, metav1.PatchOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		Eventually(only.process.Output).Should(ContainSubstring("no longer the leader"))
+		// Wait for the silence, because the replica forgets all marks with each heartbeat.
+		Eventually(readiness(ctx, first)).Should(Equal("FalseMachineSilent"))
+
+		for _, condition := range []string{`"False","reason":"MachineSilent"`, `"True","reason":null`} {
+			Expect(patchStatus(ctx, admin, undone,
+				`{"status":{"conditions":[{"type":"Ready","status":`+condition+`}]}}`)).To(Succeed())
+		}
+		later := readyForwarder(ctx, ns, late.name, "later")
+		Eventually(readiness(ctx, later)).Should(Equal("FalseMachineSilent"), "the replica has checked the machine again")
+		Consistently(readiness(ctx, undone), "1s").Should(Equal("True"))
+	})
+})
+
 var _ = Describe("The token of the controller", func() {
 	var ns string
 	var controller *kubernetes.Clientset
