@@ -121,7 +121,7 @@ func (s *fuseSocket) ended() (reason syscall.Errno, ended bool) {
 		return 0, false
 	}
 	errno, _ := unix.GetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_ERROR)
-	return syscall.Errno(errno), true //nolint:gosec // not negative
+	return syscall.Errno(errno), true
 }
 
 // silence makes sure that the socket sends no signal from now on.

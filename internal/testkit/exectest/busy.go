@@ -25,6 +25,8 @@ type BusyApp struct{ ledger *os.File }
 
 type ledger struct{ first, last atomic.Int64 }
 
+const ledgerSize = int(unsafe.Sizeof(ledger{}))
+
 // NewBusyApp returns an app whose threads wait for GetBusy. Any user can run it.
 func NewBusyApp(tb testing.TB) BusyApp {
 	tb.Helper()
@@ -37,7 +39,7 @@ func NewBusyApp(tb testing.TB) BusyApp {
 		_ = os.Remove(file.Name())
 	})
 	for _, err := range []error{
-		file.Chmod(0o666), file.Truncate(int64(unsafe.Sizeof(ledger{}))), syscall.Flock(int(file.Fd()), syscall.LOCK_EX),
+		file.Chmod(0o666), file.Truncate(int64(ledgerSize)), syscall.Flock(int(file.Fd()), syscall.LOCK_EX),
 	} {
 		if err != nil {
 			tb.Fatalf("exectest: %v", err)
@@ -82,7 +84,7 @@ func BusyMain() {
 	debug.SetGCPercent(-1) // a collection would wait for the busy threads
 	runtime.GOMAXPROCS(threads + 1)
 	file, _ := syscall.Open(os.Args[1], syscall.O_RDWR, 0) // then the next call fails
-	memory, err := syscall.Mmap(file, 0, int(unsafe.Sizeof(ledger{})), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	memory, err := syscall.Mmap(file, 0, ledgerSize, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 	if err != nil {
 		panic(fmt.Sprintf("exectest: map %s: %v", os.Args[1], err))
 	}
@@ -93,7 +95,7 @@ func BusyMain() {
 		go func() {
 			started <- struct{}{}
 			// A raw call keeps the thread, so that the kernel wakes all threads at once.
-			_, _, _ = syscall.RawSyscall(syscall.SYS_FLOCK, uintptr(file), syscall.LOCK_SH, 0) //nolint:dogsled // it cannot fail
+			_, _, _ = syscall.RawSyscall(syscall.SYS_FLOCK, uintptr(file), syscall.LOCK_SH, 0)
 			for {
 				l.note()
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unicode"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
 	"github.com/podlease/podlease/internal/testkit/need"
@@ -48,8 +49,11 @@ func newCPULimit(millicores int) cpuLimit {
 		DeferCleanup(func() { Eventually(os.Remove).WithArguments(group).Should(Succeed()) })
 		quota := filepath.Join(group, version.file)
 		if _, err := os.Stat(quota); err == nil {
+			inherited, _ := os.ReadFile(filepath.Join(version.mount, version.file)) // as in a container
 			if millicores > 0 {
 				cpuLimit(quota).set(millicores)
+			} else if len(inherited) > 0 && unicode.IsDigit(rune(inherited[0])) {
+				need.Skip(GinkgoTB(), "all cgroups that this test can make have a CPU limit")
 			}
 			return cpuLimit(quota)
 		}
@@ -114,7 +118,7 @@ while :; do echo "nice $(nice)" >>"$LOG"; done`
 		var s *sidecartest.Sidecar
 		start := func(ctx SpecContext, busy bool, wrapper ...string) *command {
 			GinkgoHelper()
-			limit := newCPULimit(1000)
+			limit := newCPULimit(2000) // the start must not reach it
 			s = sidecar("only", nodes(1), "--require-command", "--ttl=100s")
 			c := newLockDir().startIn(append(limit.container(), wrapper...), "app", notesNiceness, follow(s)...)
 			c.expectReady(ctx)

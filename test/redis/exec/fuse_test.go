@@ -81,7 +81,7 @@ var _ = Describe("The fuse under a CPU limit", func() {
 	// This stop budget leaves the same time between SIGKILL and the deadline as the default one.
 	lease := []string{"--require-command", "--ttl=5s", "--stop-budget=2s", "--renew-interval=500ms"}
 
-	DescribeTable("ends a command in time although guard and keeper do not run", func(ctx SpecContext, script string, groups int) {
+	DescribeTable("ends a command whose guard and keeper do not run", func(ctx SpecContext, script string, groups int) {
 		dir, redis := newLockDir(), nodes(1)
 		old := dir.startIn(newCPULimit(1000).container(), "old", script, follow(sidecar("first", redis, lease...))...)
 		old.expectReady(ctx)

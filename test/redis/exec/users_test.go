@@ -122,7 +122,8 @@ var _ = Describe("Without CAP_KILL, a process of another user", func() {
 	It("has its priority lowered after a loss under a CPU limit", func(ctx SpecContext) {
 		script := lockFiles + `exec setpriv --reuid=65534 sh -c 'trap "nice; exit" TERM; echo ready
 			sleep 60 & wait' >>"$LOG"`
-		wrapper := slices.Concat(newCPULimit(1000).wrapper(), withoutCapKill(), []string{"setpriv", "--bounding-set=-sys_nice"})
+		wrapper := slices.Concat(newCPULimit(1000).wrapper(), withoutCapKill(),
+			[]string{"setpriv", "--bounding-set=-sys_nice"})
 		s := sidecar("only", nodes(1), "--ttl=6s", "--stop-budget=3s", "--renew-interval=500ms")
 		c := newLockDir().startIn(wrapper, "app", script, follow(s)...)
 		c.expectReady(ctx)
