@@ -112,12 +112,12 @@ func Dying(pid int) bool {
 	return Pending(pid, syscall.SIGKILL) || !slices.ContainsFunc(threads, runs)
 }
 
-// Hangs reports whether a dying process waits in the kernel. A zombie does not, and neither does a
-// process that only needs CPU time for its exit.
-func Hangs(pid int) bool {
+// Sleeps reports whether a thread of a process waits in the kernel. A zombie does not, and neither
+// does a process that only needs CPU time.
+func Sleeps(pid int) bool {
 	waits := func(thread int) bool {
 		state, _, _ := strings.Cut(Status(thread, "State"), " ")
 		return !slices.Contains([]string{"", "R", "X", "Z"}, state)
 	}
-	return Dying(pid) && slices.ContainsFunc(Threads(pid), waits)
+	return slices.ContainsFunc(Threads(pid), waits)
 }

@@ -62,15 +62,21 @@ func debug(pid int) {
 	trace(pid, func(thread int) error { return cmp.Or(unix.PtraceSeize(thread), unix.PtraceInterrupt(thread)) })
 }
 
-// hangAtExit makes a process outlive SIGKILL until release is called, as on a disk that hangs.
-func hangAtExit(pid int) (release func()) {
+// hangAtExit makes a process outlive SIGKILL until release is called, as on a disk that hangs. With a
+// signal other than 0, the process is already dying of that signal, so the kernel drops SIGKILL.
+func hangAtExit(pid int, diesOf syscall.Signal) (release func()) {
 	GinkgoHelper()
 	return trace(pid, func(thread int) error {
 		_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_SEIZE, uintptr(thread), 0, unix.PTRACE_O_TRACEEXIT, 0, 0)
 		if errno != 0 {
 			return errno
 		}
-		return nil
+		if diesOf == 0 {
+			return nil
+		}
+		sent := unix.Kill(thread, diesOf)
+		_, stopped := unix.Wait4(thread, nil, unix.WALL, nil)
+		return cmp.Or(sent, stopped, unix.PtraceCont(thread, int(diesOf)))
 	})
 }
 
@@ -214,22 +220,29 @@ var _ = Describe("A command ends before its successor starts", func() {
 		next.expectReady(ctx)
 	}, SpecTimeout(behaviour.Timeout))
 
-	It("when a process outlives SIGKILL, which the log names", func(ctx SpecContext) {
+	DescribeTable("when a process outlives SIGKILL, which the log names", func(ctx SpecContext, diesOf syscall.Signal) {
 		dir, redis := newLockDir(), nodes(1)
 		first := sidecar("first", redis, shortBudget)
 		old := dir.startIn(asFirstProcess(nil), "old", sleeps, follow(first)...)
 		old.expectReady(ctx)
 		app := exectest.ChildrenOf(old.keeperInContainer())[0]
 		Eventually(os.ReadFile).WithArguments(fmt.Sprintf("/proc/%d/comm", app)).Should(BeEquivalentTo("sleep\n"))
-		release := hangAtExit(app)
+		release := hangAtExit(app, diesOf)
 		next := dir.start("next", sleeps, contend("next", redis)...)
 		stepDown(ctx, first)
-		Eventually(old.Output).WithContext(ctx).Should(MatchRegexp(`outlive SIGKILL.*storage.*"\d+ \(sleep\)"`))
+		Eventually(old.Output).WithContext(ctx).Should(MatchRegexp("outlive SIGKILL|command exited"))
+		if !old.running() {
+			need.Skip(GinkgoTB(), "this kernel lets SIGKILL end a process that a debugger holds in its exit")
+		}
+		Expect(old.Output()).To(MatchRegexp(`outlive SIGKILL.*storage.*"\d+ \(sleep\)"`))
 		Consistently(next.readLog).WithContext(ctx).WithTimeout(stopBudget).Should(BeEmpty())
 		Expect(strings.Count(old.Output(), "outlive SIGKILL")).To(Equal(1))
 		release()
 		next.expectReady(ctx)
-	}, SpecTimeout(behaviour.Timeout))
+	},
+		Entry("if SIGKILL is its first fatal signal", syscall.Signal(0), SpecTimeout(behaviour.Timeout)),
+		Entry("if SIGTERM has begun to end it", syscall.SIGTERM, SpecTimeout(behaviour.Timeout)),
+	)
 })
 
 var _ = Describe("A frozen podlease exec", func() {
