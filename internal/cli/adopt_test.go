@@ -316,7 +316,8 @@ spec:
   policyTypes: [Egress]
   egress: [{to: [{namespaceSelector: {}, podSelector: {matchLabels: {app: operator}}}], ports: [{port: 9443}]}]
 `
-	const names = "CiliumNetworkPolicy only-9443, GlobalNetworkPolicy deny-all, NetworkPolicy web/clients"
+	const names = "CiliumNetworkPolicy only-9443, GlobalNetworkPolicy deny-all, " +
+		"NetworkPolicy.projectcalico.org web/clients"
 	server := strings.Replace(fmt.Sprintf(chart, "127.0.0.1:1/operator"), "targetPort: 9443", "targetPort: webhook", 1)
 	for name, tc := range map[string]struct {
 		policies, mode string
@@ -339,6 +340,19 @@ spec:
 func TestAdoptSaysThatAContainerHasNoImage(t *testing.T) {
 	if code, stdout := adoptChart(t, ""); code != 1 || strings.Contains(stdout, "<nil>") {
 		t.Errorf("exit code %d, want 1 and a reason:\n%s", code, stdout)
+	}
+}
+
+func TestAdoptSaysThatATemplateHasNoApp(t *testing.T) {
+	for _, spec := range []string{"{initContainers: [{name: migrate}]}", "{containers: [{name: istio-proxy}]}"} {
+		for _, annotations := range []string{"{}", "{podlease.io/mode: worker}", "{podlease.io/mode: server}"} {
+			file := writeFile(t, "patch.yaml", fmt.Sprintf("{apiVersion: apps/v1, kind: Deployment, metadata: {name: shop}, "+
+				"spec: {template: {metadata: {annotations: %s}, spec: %s}}}", annotations, spec))
+			code, stdout, stderr := podlease(t, nil, "adopt", "-f", file)
+			if code != 1 || !strings.Contains(stdout, "has no container that can be the app") {
+				t.Errorf("%s, %s: exit code %d, want 1 and a reason:\n%s%s", spec, annotations, code, stdout, stderr)
+			}
+		}
 	}
 }
 

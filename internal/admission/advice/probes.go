@@ -28,7 +28,8 @@ func (w Workload) followsProbes() bool {
 // withoutLiveness finds an app whose readiness probe must also stand for a liveness probe.
 func (w Workload) withoutLiveness(Cluster) []podplan.Finding {
 	chosen := cmp.Or(w.Template.Annotations[annotations.AppHealth], annotations.Auto) != annotations.Auto
-	if chosen || !w.StandsBy() || w.App.ReadinessProbe == nil || w.App.LivenessProbe != nil {
+	onlyReadiness := w.App != nil && w.App.ReadinessProbe != nil && w.App.LivenessProbe == nil
+	if chosen || !w.StandsBy() || !onlyReadiness {
 		return nil
 	}
 	return found(fmt.Sprintf("add a livenessProbe that fails only if the app hangs, or set %s: %q",

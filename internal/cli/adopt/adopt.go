@@ -206,6 +206,13 @@ func newPlanner(facts Facts, wish Wish) *planner {
 	}
 	p.followAutoscaler()
 
+	needsApp := !p.usesPodlease() || p.today.Exec
+	if needsApp && p.today.App == nil && wish.Container == "" {
+		p.appUnknown = true
+		p.block("the Pod template has no container that can be the app: give adopt the whole workload, and not " +
+			"a patch, or name the container in --container")
+		return p
+	}
 	if p.usesPodlease() {
 		p.keepMode()
 		p.followStandbys()

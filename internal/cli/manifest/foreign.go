@@ -54,10 +54,14 @@ type ForeignPolicy struct {
 
 // Describe names the policy for a message, with its namespace unless that is the given one.
 func (f *ForeignPolicy) Describe(namespace string) string {
-	if f.Namespace == "" || f.Namespace == namespace {
-		return f.Kind + " " + f.Name
+	kind := f.Kind
+	if kind == "NetworkPolicy" { // Calico's would look like that of Kubernetes
+		kind = f.GroupVersionKind().GroupKind().String()
 	}
-	return f.Kind + " " + f.Namespace + "/" + f.Name
+	if f.Namespace == "" || f.Namespace == namespace {
+		return kind + " " + f.Name
+	}
+	return kind + " " + f.Namespace + "/" + f.Name
 }
 
 // foreignPolicy returns nil unless an unknown kind is a network policy. The kinds of all well-known
