@@ -22,8 +22,8 @@ const about = "podlease: leader election for Pods over independent Redis nodes."
 
 // details end the help of the program, so that its commands come first.
 const details = `In Kubernetes, the commands need only a kubeconfig. Outside Kubernetes, status, doctor and exec use
-the Redis nodes (--redis). To pause there, run "podlease-sidecar pause" on the sidecar's host.
-step-down and resume work in the same way.
+the Redis nodes (--redis). To pause a sidecar outside Kubernetes, run "podlease-sidecar pause" on its
+host. step-down and resume work in the same way.
 
 Exit codes (some commands have more, see their help):
   0  success

@@ -130,7 +130,7 @@ func (w Workload) proxyPort(s *corev1.Service, port corev1.ServicePort, c Cluste
 			forwarded = append(forwarded, r.Name)
 		}
 		name := cmp.Or(target.Name, podplan.NumberName(target.ContainerPort))
-		remedy = fmt.Sprintf("list %s beside %s in %s", name, strings.Join(forwarded, " and "), annotations.Forward)
+		remedy = fmt.Sprintf("set %s: %q", annotations.Forward, strings.Join(append(forwarded, name), ","))
 		if port.TargetPort.StrVal != name {
 			remedy += fmt.Sprintf(", and use targetPort %q", name)
 		}

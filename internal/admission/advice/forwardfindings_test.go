@@ -69,9 +69,9 @@ func behindProxy(pairs ...string) *appsv1.Deployment {
 func TestServiceAtThePortOfAProxyGetsOneNoteWithItsCure(t *testing.T) {
 	const problem, byRole = "port 8080 of Service orders leads to container proxy", "selects podlease.io/role: active"
 	d := behindProxy()
-	expectFinding(t, d, serviceTo("login"), problem, "list login beside http in podlease.io/forward")
-	expectFinding(t, d, serviceTo("4180"), problem, "list login beside http", `use targetPort "login"`)
-	expectFinding(t, d, serviceTo("4181"), problem, "list tcp-4181 beside http", `use targetPort "tcp-4181"`)
+	expectFinding(t, d, serviceTo("login"), problem, `set podlease.io/forward: "http,login"`)
+	expectFinding(t, d, serviceTo("4180"), problem, `"http,login"`, `use targetPort "login"`)
+	expectFinding(t, d, serviceTo("4181"), problem, `"http,tcp-4181"`, `use targetPort "tcp-4181"`)
 
 	udp, headless := serviceTo("quic"), serviceTo("login")
 	udp.Services[0].Spec.Ports[0].Protocol = corev1.ProtocolUDP

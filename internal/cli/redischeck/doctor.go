@@ -59,6 +59,7 @@ type Health struct {
 
 	reachable bool
 	forbidden bool // the user may not send doctor's first request, so the other checks have not run
+	balanced  bool // the address leads to several servers
 	runID     string
 	offset    time.Duration
 	timed     bool
@@ -145,6 +146,7 @@ func (e *examination) run(ctx context.Context) {
 		e.health.add("independent", Unfit,
 			fmt.Sprintf("the address leads to %d servers, so each of them can grant the lease to another candidate", servers),
 			"list each server with its own address, and not a load balancer or a Service of several Pods")
+		e.health.balanced = true
 		return // each further check would mix the servers, and blame the ACL for lost notices
 	}
 
@@ -377,6 +379,11 @@ func (e *examination) clock(ctx context.Context, first reply) {
 func (d *Diagnosis) checkSet(lease LeaseSettings) {
 	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.forbidden }) {
 		d.check("number", NotChecked, "the user lacks the rights for the checks",
+			"fix the errors above, and run doctor again")
+		return
+	}
+	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.balanced }) { // the counts would be wrong
+		d.check("number", Unfit, "an address leads to several servers, so two candidates can be active",
 			"fix the errors above, and run doctor again")
 		return
 	}

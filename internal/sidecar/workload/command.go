@@ -109,8 +109,8 @@ func (c *Command) Replied(s permits.Start, l election.Leadership) {
 	restart := c.locked(func(time.Duration) bool { return c.commands.Replied(s, term) })
 	if restart && c.OnEvent != nil {
 		c.OnEvent(election.Event{Kind: CommandRestarted, FencingToken: l.FencingToken,
-			Message: "podlease exec has restarted the command within its term, and its log says why: " +
-				"the command probably uses up its container's CPU limit: raise that limit, or the TTL"})
+			Message: "podlease exec has restarted the command within its term: unless the app's log says that the " +
+				"fuse was early, the command probably uses up its container's CPU limit: raise that limit, or the TTL"})
 	}
 }
 

@@ -136,7 +136,7 @@ var _ = Describe("podlease doctor", func() {
 		independent := findingOf(diagnose(r).Nodes[0].Checks, "independent")
 		Expect(independent.Verdict).To(Equal("unfit"))
 		Expect(independent.Found).To(ContainSubstring("leads to 2 servers"))
-		Expect(r.stdout).NotTo(ContainSubstring("ACL"))
+		Expect(r.stdout).NotTo(MatchRegexp("ACL|different servers|no candidate is active"))
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("accepts a proxy before one server", func(ctx SpecContext) {
