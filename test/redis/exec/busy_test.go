@@ -109,6 +109,7 @@ var _ = Describe("A busy app at 100m", func() {
 		Entry("200 threads, TTL 10 s", busyThreads(200), 10*time.Second, true),
 		Entry("200 threads, TTL 4 s", busyThreads(200), 4*time.Second, true),
 		Entry("100 processes in one group, TTL 4 s", busyProcesses(100, 0), 4*time.Second, true),
+		Entry("20 processes in 21 groups, TTL 4 s", busyProcesses(20, 20), 4*time.Second, false),
 		Entry("100 processes in 51 groups, TTL 4 s", busyProcesses(100, 50), 4*time.Second, false),
 	)
 
