@@ -80,6 +80,19 @@ func hangAtExit(pid int, diesOf syscall.Signal) (release func()) {
 	})
 }
 
+// onThreadThatEnds avoids the main thread, which Go keeps even if a locked goroutine ends there.
+func onThreadThatEnds(do func()) {
+	runtime.LockOSThread()
+	if unix.Gettid() != os.Getpid() {
+		do()
+		return
+	}
+	defer runtime.UnlockOSThread()
+	var other sync.WaitGroup
+	other.Go(func() { onThreadThatEnds(do) })
+	other.Wait()
+}
+
 func trace(pid int, attach func(thread int) error) (detach func()) {
 	GinkgoHelper()
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
@@ -87,14 +100,13 @@ func trace(pid int, attach func(thread int) error) (detach func()) {
 	attached, done := make(chan error, len(threads)), make(chan struct{})
 	detach = sync.OnceFunc(func() { close(done) })
 	DeferCleanup(detach)
-	go func() {
-		runtime.LockOSThread() // the end of this thread detaches
+	go onThreadThatEnds(func() { // that end detaches
 		for _, thread := range threads {
 			id, _ := strconv.Atoi(thread.Name())
 			attached <- attach(id)
 		}
 		<-done
-	}()
+	})
 	for range threads {
 		err := <-attached
 		if errors.Is(err, os.ErrPermission) {
