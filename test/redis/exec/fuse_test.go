@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/podlease/podlease/internal/testkit/behaviour"
+	"github.com/podlease/podlease/internal/testkit/child"
 	"github.com/podlease/podlease/internal/testkit/need"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -44,7 +45,9 @@ func (c *command) starve() (resume func()) {
 	GinkgoHelper()
 	pids := []int{c.guardInContainer(), c.keeperInContainer()}
 	for _, pid := range pids {
-		Expect(syscall.Kill(pid, syscall.SIGSTOP)).To(Succeed())
+		process, err := os.FindProcess(pid)
+		Expect(err).NotTo(HaveOccurred())
+		Expect(child.Freeze(process)).To(Succeed()) // it waits: a guard that still runs would continue its keeper
 	}
 	return func() {
 		for _, pid := range slices.Backward(pids) {
