@@ -356,6 +356,15 @@ func TestAdoptSaysThatATemplateHasNoApp(t *testing.T) {
 	}
 }
 
+func TestAdoptNeedsNoAppForTheModeAsk(t *testing.T) {
+	file := writeFile(t, "agent.yaml", "{apiVersion: apps/v1, kind: Deployment, metadata: {name: agent}, "+
+		"spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, "+
+		"spec: {containers: [{name: vault-agent, image: agent}]}}}}")
+	if code, stdout, stderr := podlease(t, nil, "adopt", "--mode", "ask", "-f", file); code != 0 {
+		t.Errorf("exit code %d, want 0:\n%s%s", code, stdout, stderr)
+	}
+}
+
 func TestAdoptAddsAStandbyBesideAPartOnlyWithTheFlagThatItPrints(t *testing.T) {
 	text := fmt.Sprintf(chart, "127.0.0.1:1/operator") + "      initContainers: [{name: a}, {name: b}]\n"
 	args := []string{"adopt", "--command=/manager", "-f", writeFile(t, "chart.yaml", text)}

@@ -206,7 +206,8 @@ func newPlanner(facts Facts, wish Wish) *planner {
 	}
 	p.followAutoscaler()
 
-	needsApp := !p.usesPodlease() || p.today.Exec
+	mayWrapCommand := !p.usesPodlease() && wish.Mode != annotations.ModeAsk
+	needsApp := mayWrapCommand || p.today.Exec
 	if needsApp && p.today.App == nil && wish.Container == "" {
 		p.appUnknown = true
 		p.block("the Pod template has no container that can be the app: give adopt the whole workload, and not " +
