@@ -16,7 +16,7 @@ import (
 // defaultContainer is the annotation that names kubectl's default container.
 const defaultContainer = "kubectl.kubernetes.io/default-container"
 
-// injectedContainers are the names of well-known sidecars, which are never the app.
+// injectedContainers are the names of well-known sidecars, which podlease never guesses to be the app.
 var injectedContainers = []string{
 	"istio-proxy", "linkerd-proxy", "daprd", "kuma-sidecar", "consul-dataplane", "envoy-sidecar", "vault-agent",
 }
@@ -39,7 +39,7 @@ func (o Outline) Guess() []Finding {
 	if !checksOrStopsApp {
 		return nil
 	}
-	choices := withoutSidecars(sentContainers(o.Pod))
+	choices := withoutSidecars(sentOf(o.Pod).containers)
 	return Found(GuessedApp, "set "+annotations.AppContainer+" to one of "+strings.Join(choices, ", "),
 		"podlease guesses that the first container, %q, is the app, and checks and stops no other one", o.App.Name)
 }
@@ -55,54 +55,73 @@ func appOf(pod *corev1.Pod) (app *corev1.Container, guessed bool) {
 	}
 
 	// If podlease guarded a container that an earlier webhook has put first, the app would work in
-	// every Pod. Istio makes such a container kubectl's default.
-	sent := sentContainers(pod)
-	if name := pod.Annotations[defaultContainer]; name != "" && slices.Contains(sent, name) {
+	// every Pod. Istio makes the first container kubectl's default, even such a one or a well-known
+	// sidecar. Only the creator may prefer a sidecar to another container, as for a gateway.
+	sent := sentOf(pod)
+	choices := withoutSidecars(sent.containers)
+	mayBeDefault := sent.containers
+	if sent.lacksDefault && len(choices) > 0 {
+		mayBeDefault = choices
+	}
+	if name := pod.Annotations[defaultContainer]; name != "" && slices.Contains(mayBeDefault, name) {
 		return podview.Named(pod.Spec.Containers, name), false
 	}
-	choices := withoutSidecars(sent)
 	if len(choices) == 0 {
 		return nil, false
 	}
 	return podview.Named(pod.Spec.Containers, choices[0]), len(choices) > 1
 }
 
-// sentContainers returns the names of the containers that the Pod's creator has sent. The API server
-// records the managed fields before it calls a webhook, so they lack each injected container. If they
-// name none of the containers, as in a template, all count.
-func sentContainers(pod *corev1.Pod) []string {
+// sentPod describes a Pod as its creator has sent it.
+type sentPod struct {
+	containers []string
+	// lacksDefault means that the creator has not named kubectl's default container.
+	lacksDefault bool
+}
+
+// sentOf reads the managed fields. The API server records them before it calls a webhook, so they lack
+// each injected container and annotation. If they name none of the containers, as in a template, the
+// whole Pod counts as sent.
+func sentOf(pod *corev1.Pod) sentPod {
 	managed := map[string]bool{}
+	hasDefault := false
 	for _, entry := range pod.ManagedFields {
-		for key, fields := range managedContainers(entry) {
+		fields := managedFieldsOf(entry)
+		for key, container := range fields.Spec.Containers {
 			// A later writer, such as kubectl set image, manages other fields of an injected container.
-			managed[key] = managed[key] || fields.Name != nil
+			managed[key] = managed[key] || container.Name != nil
+		}
+		if _, ok := fields.Metadata.Annotations["f:"+defaultContainer]; ok {
+			hasDefault = true
 		}
 	}
-	sent := slices.DeleteFunc(containerNames(pod), func(name string) bool {
+	containers := slices.DeleteFunc(containerNames(pod), func(name string) bool {
 		return !managed[`k:{"name":"`+name+`"}`]
 	})
-	if len(sent) == 0 {
-		return containerNames(pod)
+	if len(containers) == 0 {
+		return sentPod{containers: containerNames(pod)}
 	}
-	return sent
+	return sentPod{containers: containers, lacksDefault: !hasDefault}
 }
 
-// containerFields says which fields of a container belong to one manager.
-type containerFields struct {
-	Name *struct{} `json:"f:name"`
+// managedFields says which fields of a Pod belong to one manager, in the format [metav1.FieldsV1].
+type managedFields struct {
+	Metadata struct {
+		Annotations map[string]struct{} `json:"f:annotations"`
+	} `json:"f:metadata"`
+	Spec struct {
+		Containers map[string]struct {
+			Name *struct{} `json:"f:name"`
+		} `json:"f:containers"`
+	} `json:"f:spec"`
 }
 
-// managedContainers reads the format [metav1.FieldsV1]. It returns nil for fields of another shape.
-func managedContainers(entry metav1.ManagedFieldsEntry) map[string]containerFields {
-	var fields struct {
-		Spec struct {
-			Containers map[string]containerFields `json:"f:containers"`
-		} `json:"f:spec"`
-	}
+// managedFieldsOf returns the zero value for fields of another shape.
+func managedFieldsOf(entry metav1.ManagedFieldsEntry) (fields managedFields) {
 	if json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
-		return nil
+		return managedFields{}
 	}
-	return fields.Spec.Containers
+	return fields
 }
 
 // OwnContainers returns the names of the containers that may be the app, or may need it. They include
@@ -110,7 +129,8 @@ func managedContainers(entry metav1.ManagedFieldsEntry) map[string]containerFiel
 func OwnContainers(pod *corev1.Pod) []string { return withoutSidecars(containerNames(pod)) }
 
 func withoutSidecars(names []string) []string {
-	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(injectedContainers, name) })
+	isSidecar := func(name string) bool { return slices.Contains(injectedContainers, name) }
+	return slices.DeleteFunc(slices.Clone(names), isSidecar)
 }
 
 func containerNames(pod *corev1.Pod) []string {

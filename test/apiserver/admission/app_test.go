@@ -104,3 +104,34 @@ var _ = Describe("A container that an earlier webhook puts first", func() {
 		Expect(commands).To(Equal(map[string][]string{"replicaset": want, "statefulset": want, "job": want}))
 	})
 })
+
+var _ = Describe("A well-known sidecar that is kubectl's default container", func() {
+	It("is the app only if the Pod's creator has named it", func(ctx SpecContext) {
+		const defaultContainer = "kubectl.kubernetes.io/default-container"
+		ns := namespace(ctx)
+		startInjector(ctx, "aaa", ns, func(p *corev1.Pod) {
+			if p.Annotations[defaultContainer] == "" {
+				metav1.SetMetaDataAnnotation(&p.ObjectMeta, defaultContainer, p.Spec.Containers[0].Name)
+			}
+		})
+		Eventually(func() (*corev1.Pod, error) { // the API server needs a moment to use the configuration
+			return admin.CoreV1().Pods(ns).Create(ctx, plainPod(), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		}).Should(HaveField("Annotations", HaveKey(defaultContainer)))
+
+		for named, want := range map[string]string{"": "app", "vault-agent": "vault-agent"} {
+			p := pod("mode", "worker")
+			p.Spec.Containers = slices.Insert(p.Spec.Containers, 0,
+				corev1.Container{Name: "vault-agent", Image: "vault", Command: []string{"/vault"}})
+			if named != "" {
+				p.Annotations[defaultContainer] = named
+			}
+			stored, err := create(ctx, ns, p)
+			Expect(err).NotTo(HaveOccurred())
+			Expect(stored.Annotations).To(HaveKeyWithValue(defaultContainer, "vault-agent"))
+			Expect(stored.Spec.Containers).To(ContainElement(
+				And(HaveField("Name", want), HaveField("Command", ContainElement(podview.ToolPath)))))
+			status, _ := podview.ReadStatus(stored.Annotations)
+			Expect(status.App).To(Equal(want))
+		}
+	})
+})
