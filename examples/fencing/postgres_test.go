@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -50,7 +51,8 @@ func postgresUser() *syscall.Credential {
 	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 }
 
-// startPostgres starts a PostgreSQL server on a Unix socket, and stops it after the suite.
+// startPostgres starts a PostgreSQL server on loopback, and stops it after the suite. Some of its
+// timeouts have no effect on a Unix socket.
 func startPostgres(ctx context.Context) *sql.DB {
 	GinkgoHelper()
 	programs, err := postgresPrograms()
@@ -69,17 +71,23 @@ func startPostgres(ctx context.Context) *sql.DB {
 		return cmd
 	}
 	data := filepath.Join(dir, "data")
-	out, err := command("initdb", "--pgdata="+data, "--auth=trust", "--username=recipes", "--encoding=UTF8",
-		"--no-sync").CombinedOutput()
+	password := rand.Text()
+	passwordFile := filepath.Join(dir, "password")
+	Expect(os.WriteFile(passwordFile, []byte(password), 0o644)).To(Succeed()) // only its owner may enter dir
+	out, err := command("initdb", "--pgdata="+data, "--auth=password", "--pwfile="+passwordFile, "--username=recipes",
+		"--encoding=UTF8", "--no-sync").CombinedOutput()
 	Expect(err).NotTo(HaveOccurred(), "initdb: %s", out)
-	server, err := child.Start(command("postgres", "-D", data, "-k", dir, "-c", "listen_addresses=", "-c", "fsync=off"))
+	port, err := child.FreePort()
+	Expect(err).NotTo(HaveOccurred())
+	server, err := child.Start(command("postgres", "-D", data, "-k", dir, "-h", "127.0.0.1", "-p", strconv.Itoa(port),
+		"-c", "fsync=off"))
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(func() {
 		_ = server.Signal(syscall.SIGQUIT) // stops the server and its children at once
 		<-server.Done()
 	})
 
-	db, err := sql.Open("pgx", fmt.Sprintf("host=%s user=recipes dbname=postgres", dir))
+	db, err := sql.Open("pgx", fmt.Sprintf("host=127.0.0.1 port=%d user=recipes password=%s dbname=postgres", port, password))
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(db.Close)
 	Eventually(func(g Gomega) {
