@@ -27,9 +27,12 @@ const (
 	// DoctorsPods is doctor for a running Pod. That has what other webhooks have added, and its owner
 	// may be of an unknown kind. The check may read only the workload's outline and trial.
 	DoctorsPods
+	// RefusedApply keeps a finding of Apply or FirstApply if the webhook refuses the write. Such a write
+	// changes nothing, so a finding about its effects would be false, and its remedy could do harm.
+	RefusedApply
 
-	all  = Apply | Adopt | Doctor
-	hint = FirstApply | Adopt | Doctor
+	all  = Apply | RefusedApply | Adopt | Doctor
+	hint = FirstApply | RefusedApply | Adopt | Doctor
 )
 
 // stage is how far a workload gets. Each stage includes the earlier ones.

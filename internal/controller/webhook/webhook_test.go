@@ -300,6 +300,46 @@ func TestUpdateIsRefusedOnlyForNewErrors(t *testing.T) {
 	}
 }
 
+func TestRefusedUpdateGetsNoWarningAboutItsEffects(t *testing.T) {
+	scaled := func(replicas int32, pairs ...string) *appsv1.Deployment {
+		d := deployment(pairs...)
+		d.Spec.Replicas = &replicas
+		d.Spec.Template.Spec.Containers[0].Command = []string{"/app"}
+		return d
+	}
+	worker := scaled(2, "mode", "worker")
+	for name, c := range map[string]struct {
+		stored, refused, accepted *appsv1.Deployment
+		effect                    string
+	}{
+		"a typo in the mode": {worker, scaled(2, "mode", "Worker"), scaled(2), "removes podlease"},
+		"only the sidecar, with a wrong TTL": {worker, scaled(2, "inject", "true", "ttl", "soon"),
+			scaled(2, "inject", "true"), "removes podlease"},
+		"only the sidecar, with a readiness that stalls the rollout": {worker,
+			scaled(2, "inject", "true", "readiness", "active"), scaled(2, "inject", "true"), "removes podlease"},
+		"a new lock, with a wrong TTL": {worker, scaled(2, "mode", "worker", "lock", "shop/new", "ttl", "soon"),
+			scaled(2, "mode", "worker", "lock", "shop/new"), "the lock changes"},
+		"more replicas, with a wrong TTL": {scaled(1), scaled(2, "mode", "worker", "ttl", "soon"),
+			worker, "replicas grows"},
+	} {
+		for update, allowed := range map[*appsv1.Deployment]bool{c.refused: false, c.accepted: true} {
+			got := review(t, "Deployment", update, c.stored)
+			if warned := strings.Contains(strings.Join(got.Warnings, "\n"), c.effect); got.Allowed != allowed ||
+				warned != allowed {
+				t.Errorf("%s: allowed: %t, warnings %q; want allowed: %t, and %q only if allowed",
+					name, got.Allowed, got.Warnings, allowed, c.effect)
+			}
+		}
+	}
+}
+
+func TestRefusedWorkloadKeepsTheWarningAboutAMisspelledKey(t *testing.T) {
+	got := review(t, "Deployment", deployment("inject", "true", "ttl", "soon", "lokc", "shop/x"), nil)
+	if got.Allowed || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "did you mean podlease.io/lock?") {
+		t.Errorf("allowed: %t, warnings %q; want a refusal with a warning about the key", got.Allowed, got.Warnings)
+	}
+}
+
 func TestWorkloadsIgnoresUnknownKinds(t *testing.T) {
 	if response := review(t, "Rollout", deployment("inject", "True"), nil); !response.Allowed {
 		t.Errorf("response %+v", response)

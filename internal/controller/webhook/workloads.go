@@ -59,14 +59,18 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 		return req.Operation != admissionv1.Update || !slices.Contains(stored(), f)
 	}
 
+	refuses := func(f advice.Finding) bool { return f.Severity == advice.Refusal && isNew(f) }
+	refused := slices.ContainsFunc(now.Findings, refuses)
+
 	response := admission.Allowed("")
 	var warnings []string
 	for _, f := range now.Findings {
 		switch {
-		case f.Severity == advice.Refusal && isNew(f):
+		case refuses(f):
 			w.Log.Info("workload refused", "kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name,
 				"reason", f.String())
 			response = admission.Denied(f.String())
+		case refused && f.Audience&advice.RefusedApply == 0:
 		case f.Audience&advice.Apply != 0 || isNew(f):
 			warnings = append(warnings, f.String())
 		}
