@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -128,11 +129,16 @@ func (w Workload) mayReachApp(port corev1.ServicePort) bool {
 func (w Workload) otherContainerAt(port corev1.ServicePort) (*corev1.Container, *corev1.ContainerPort) {
 	target := targetPortOf(port)
 	isTarget := func(p corev1.ContainerPort) bool {
-		return p.Name == target.String() || p.ContainerPort == target.IntVal
+		sameProtocol := cmp.Or(p.Protocol, corev1.ProtocolTCP) == cmp.Or(port.Protocol, corev1.ProtocolTCP)
+		return sameProtocol && (p.Name == target.String() || p.ContainerPort == target.IntVal)
 	}
-	for _, c := range w.Template.Spec.Containers {
-		if n := slices.IndexFunc(c.Ports, isTarget); n >= 0 && c.Name != w.AppName() {
-			return &c, &c.Ports[n]
+	for _, c := range podplan.Servers(w.Pod) {
+		switch n := slices.IndexFunc(c.Ports, isTarget); {
+		case n < 0:
+		case c.Name == w.AppName(): // a Service uses the first container that has the name
+			return nil, nil
+		default:
+			return c, &c.Ports[n]
 		}
 	}
 	return nil, nil

@@ -88,6 +88,29 @@ func TestServiceAtThePortOfAProxyGetsOneNoteWithItsCure(t *testing.T) {
 	}
 }
 
+func TestProxyAmongTheInitContainers(t *testing.T) {
+	const problem, refuse = "port 8080 of Service orders leads to container proxy", "refuse the connections"
+	d := behindProxy()
+	pod := &d.Spec.Template.Spec
+	pod.InitContainers = pod.Containers[1:]
+	pod.Containers = pod.Containers[:1]
+	proxy := &pod.InitContainers[0]
+
+	t.Run("an ordinary init container has ended, so the port is the app's", func(t *testing.T) {
+		expectFinding(t, d, serviceTo("4180"), refuse)
+	})
+	proxy.RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
+	t.Run("a native sidecar gets the note of each proxy", func(t *testing.T) {
+		expectFinding(t, d, serviceTo("login"), problem, `set podlease.io/forward: "http,login"`)
+		expectFinding(t, d, serviceTo("4181"), problem, `"http,tcp-4181"`, `use targetPort "tcp-4181"`)
+		expectFinding(t, d, serviceTo("9100"))
+	})
+	t.Run("a name that the app has too leads to the app", func(t *testing.T) {
+		proxy.Ports[0].Name = "mqtt"
+		expectFinding(t, d, serviceTo("mqtt"), refuse)
+	})
+}
+
 func TestServiceAtThePortOfAProxyNeedsNoNote(t *testing.T) {
 	forwarded := behindProxy()
 	forwarded.Spec.Template.Annotations[annotations.Forward] = "http,login"

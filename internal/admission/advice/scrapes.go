@@ -44,8 +44,7 @@ func standbyForwards(r podplan.Route, port int32) bool {
 // answers in a standby. Port 0 stands for a name that the Pod template lacks.
 func (w Workload) onlyAppServes(port int32) bool {
 	forwarded := slices.ContainsFunc(w.Routes, func(r podplan.Route) bool { return standbyForwards(r, port) })
-	ofNativeSidecar := slices.Contains(tcpPorts(w.Pod.Spec.InitContainers), port)
-	mayBeOfExporter := ofNativeSidecar || w.mayBeOfPortlessContainer(port)
+	mayBeOfExporter := w.mayBeOfPortlessContainer(port)
 	return port != 0 && !forwarded && !mayBeOfExporter && w.mayReachApp(corev1.ServicePort{Port: port})
 }
 

@@ -57,7 +57,7 @@ func (o Outline) nameByNumber(name string) {
 	if _, named := NamedPort(o.Pod, name); named != nil || number == 0 || name != NumberName(number) {
 		return
 	}
-	for _, c := range servers(o.Pod) {
+	for _, c := range Servers(o.Pod) {
 		for n, p := range c.Ports {
 			if p.ContainerPort == number && IsTCP(p.Protocol) {
 				c.Ports[n].Name = cmp.Or(p.Name, name)
@@ -85,8 +85,8 @@ func restoreNames(pod *corev1.Pod) {
 	}
 }
 
-// servers returns the containers in which a Service looks for a named port, in that order.
-func servers(pod *corev1.Pod) []*corev1.Container {
+// Servers returns the containers in which a Service looks for a named port, in that order.
+func Servers(pod *corev1.Pod) []*corev1.Container {
 	var out []*corev1.Container
 	for n := range pod.Spec.Containers {
 		out = append(out, &pod.Spec.Containers[n])
@@ -101,7 +101,7 @@ func servers(pod *corev1.Pod) []*corev1.Container {
 
 // NamedPort returns the TCP port that a Service finds under the name, or nil.
 func NamedPort(pod *corev1.Pod, name string) (*corev1.Container, *corev1.ContainerPort) {
-	for _, c := range servers(pod) {
+	for _, c := range Servers(pod) {
 		n := slices.IndexFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.Name == name && IsTCP(p.Protocol) })
 		if n >= 0 {
 			return c, &c.Ports[n]
@@ -115,7 +115,7 @@ func IsTCP(p corev1.Protocol) bool { return p == "" || p == corev1.ProtocolTCP }
 
 func portChoices(pod *corev1.Pod) string {
 	var names []string
-	for _, c := range servers(pod) {
+	for _, c := range Servers(pod) {
 		for _, p := range c.Ports {
 			if p.Name != "" && IsTCP(p.Protocol) {
 				names = append(names, strconv.Quote(p.Name))
@@ -152,7 +152,7 @@ func (p *Plan) checkClashes() error {
 // portUsers describes the user of each TCP port in the Pod without the forwarder.
 func (p *Plan) portUsers() map[int32]string {
 	users := map[int32]string{p.Set.HTTPPort: "the sidecar", p.Set.HTTPPort + 1: "the sidecar"}
-	for _, c := range servers(p.Pod) {
+	for _, c := range Servers(p.Pod) {
 		for _, p := range c.Ports {
 			if IsTCP(p.Protocol) {
 				users[p.ContainerPort] = fmt.Sprintf("container %q", c.Name)

@@ -32,9 +32,9 @@ func (o Outline) SharingOf(number int32) Sharing {
 		})
 	}
 	switch {
-	case !o.Exec || o.App == nil || slices.ContainsFunc(servers(o.Pod), declares):
+	case !o.Exec || o.App == nil || slices.ContainsFunc(Servers(o.Pod), declares):
 		return KeptByApp
-	case slices.ContainsFunc(servers(o.Pod), func(c *corev1.Container) bool { return o.kubeletCalls(c, number) }):
+	case slices.ContainsFunc(Servers(o.Pod), func(c *corev1.Container) bool { return o.kubeletCalls(c, number) }):
 		return CalledByKubelet
 	case number < o.firstFreePort():
 		return SharedIfAllowed
