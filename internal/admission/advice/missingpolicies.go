@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -27,7 +26,7 @@ func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 	active := c.endpoint(w.Pod, annotations.RoleActive)
 	standby := c.endpoint(w.Pod, annotations.RoleStandby)
 
-	missing := newPolicies{workload: w, present: c.Policies}
+	missing := w.policiesBeside(c.Policies)
 	for _, port := range c.NeededPorts(w.Outline) {
 		if port.Peer {
 			if !c.Allows(active, ingress, standby, port.Number) {
@@ -43,7 +42,7 @@ func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 			switch {
 			case r.direction == ingress:
 				missing.allow(ingress, both(own, r.policy.Spec.PodSelector), r.peers, port.Number)
-			case cmp.Or(r.policy.Namespace, w.Namespace) == w.Namespace: // for others, the finding says what to do
+			case !r.isOutside(w.Namespace): // for others, the finding says what to do
 				missing.allow(egress, r.policy.Spec.PodSelector, ownPods, port.Number)
 			}
 		}
@@ -62,31 +61,56 @@ func both(a, b metav1.LabelSelector) metav1.LabelSelector {
 
 // newPolicies collects rules in one policy for each set of Pods.
 type newPolicies struct {
-	workload          Workload
-	present, policies []*networkingv1.NetworkPolicy
+	workload Workload
+	policies []*networkingv1.NetworkPolicy
+
+	bySelector map[string]*networkingv1.NetworkPolicy
+	rules      set[newRule]
+	// names are those of the present policies, and tried counts the names that freeName has tried.
+	names set[string]
+	tried int
+}
+
+type newRule struct {
+	ruleID
+	port int32
+}
+
+// policiesBeside returns an empty collection, whose policies replace none of the present ones.
+func (w Workload) policiesBeside(present []*networkingv1.NetworkPolicy) *newPolicies {
+	n := &newPolicies{
+		workload: w, bySelector: map[string]*networkingv1.NetworkPolicy{}, rules: set[newRule]{}, names: set[string]{},
+	}
+	for _, p := range within(w.Namespace, present) {
+		n.names.add(p.Name)
+	}
+	return n
 }
 
 // allow lets the selected Pods accept or open connections at a port.
 func (n *newPolicies) allow(
 	direction networkingv1.PolicyType, pods metav1.LabelSelector, peers []networkingv1.NetworkPolicyPeer, port int32,
 ) {
-	spec := &n.policyFor(pods).Spec
+	policy := n.policyFor(pods)
+	if !n.rules.add(newRule{ruleID{policy, direction, keyOf(peers...)}, port}) {
+		return
+	}
+	spec := &policy.Spec
 	if !slices.Contains(spec.PolicyTypes, direction) {
 		spec.PolicyTypes = append(spec.PolicyTypes, direction)
 	}
 	ports := []networkingv1.NetworkPolicyPort{{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(port))}}
 	if direction == ingress {
-		spec.Ingress = appendNew(spec.Ingress, networkingv1.NetworkPolicyIngressRule{From: peers, Ports: ports})
+		spec.Ingress = append(spec.Ingress, networkingv1.NetworkPolicyIngressRule{From: peers, Ports: ports})
 	} else {
-		spec.Egress = appendNew(spec.Egress, networkingv1.NetworkPolicyEgressRule{To: peers, Ports: ports})
+		spec.Egress = append(spec.Egress, networkingv1.NetworkPolicyEgressRule{To: peers, Ports: ports})
 	}
 }
 
 func (n *newPolicies) policyFor(pods metav1.LabelSelector) *networkingv1.NetworkPolicy {
-	for _, p := range n.policies {
-		if equality.Semantic.DeepEqual(p.Spec.PodSelector, pods) {
-			return p
-		}
+	selector := keyOf(pods)
+	if p := n.bySelector[selector]; p != nil {
+		return p
 	}
 	p := &networkingv1.NetworkPolicy{
 		TypeMeta:   metav1.TypeMeta{APIVersion: networkingv1.SchemeGroupVersion.String(), Kind: "NetworkPolicy"},
@@ -94,23 +118,20 @@ func (n *newPolicies) policyFor(pods metav1.LabelSelector) *networkingv1.Network
 		Spec:       networkingv1.NetworkPolicySpec{PodSelector: pods},
 	}
 	n.policies = append(n.policies, p)
+	n.bySelector[selector] = p
 	return p
 }
 
 // freeName returns a name that no policy has, because kubectl apply would replace that one's rules.
 func (n *newPolicies) freeName() string {
-	taken := slices.Concat(within(n.workload.Namespace, n.present), n.policies)
-	name := n.workload.Name + "-podlease"
-	hasName := func(p *networkingv1.NetworkPolicy) bool { return p.Name == name }
-	for number := 2; slices.ContainsFunc(taken, hasName); number++ {
-		name = fmt.Sprintf("%s-podlease-%d", n.workload.Name, number)
+	for {
+		n.tried++
+		name := n.workload.Name + "-podlease"
+		if n.tried > 1 {
+			name += fmt.Sprint("-", n.tried)
+		}
+		if !n.names[name] {
+			return name
+		}
 	}
-	return name
-}
-
-func appendNew[T any](list []T, item T) []T {
-	if slices.ContainsFunc(list, func(other T) bool { return equality.Semantic.DeepEqual(other, item) }) {
-		return list
-	}
-	return append(list, item)
 }

@@ -94,6 +94,9 @@ func TestPolicyThatOmitsAPortIsNamed(t *testing.T) {
 		"both by number": {target: "8080", policies: []string{in("web", "8080")}},
 		"all ports":      {target: "8080", policies: []string{in("web", "http"), "{ingress: [{}]}"}},
 		"both numbers":   {target: "8080", policies: []string{in("web", "http"), in("web", "8080")}},
+		"two rules replace one": {target: "http", policies: []string{in("web", "http"), in("shop", "http"),
+			"{ingress: [{from: [{podSelector: {matchLabels: {app: web}}}, {podSelector: {matchLabels: {app: shop}}}], " +
+				"ports: [{port: 8080}]}]}"}},
 		"the policy by name": {"8080", []string{in("web", "http"), in("web", "28442")}, closed,
 			"no NetworkPolicy allows port 8080, to which Service orders leads, so its clients fail"},
 		"the Service by name": {"http", []string{in("web", "8080")}, closed, "allow the same clients at port 28442"},
@@ -109,6 +112,31 @@ func TestPolicyThatOmitsAPortIsNamed(t *testing.T) {
 		case c.kind == "" && len(got) == 0:
 		case len(got) != 1 || got[0].Kind != c.kind || !strings.Contains(got[0].String(), c.text):
 			t.Errorf("%s: findings %q, want the kind %q with %q", name, got, c.kind, c.text)
+		}
+	}
+}
+
+func TestFindingPromisesOnlyAPolicyThatAdoptPrints(t *testing.T) {
+	const (
+		promise = "podlease adopt prints such a policy"
+		egress  = "{policyTypes: [Egress], egress: [{to: [{namespaceSelector: {}}], ports: [{port: 8080}]}]}"
+	)
+	for name, c := range map[string]struct{ target, namespace, policy, remedy string }{
+		"egress in the app's namespace": {"http", "shop", egress, promise},
+		"egress in another namespace":   {"http", "web", egress, "add port 28442 to that rule first"},
+		"ingress at the app's port":     {"http", "shop", "{ingress: [{ports: [{port: 8080}]}]}", promise},
+		"ingress only at the forwarder's port": {
+			"8080", "shop", "{ingress: [{ports: [{port: 28442}, {port: 29442}]}]}", "allow the same clients at port 8080"},
+	} {
+		cluster := withPolicies(t, serviceTo(c.target), c.policy)
+		cluster.Policies[0].Namespace = c.namespace
+		w, _ := advice.AsWorkload(wrappedServer())
+		got := w.Findings(cluster, advice.Adopt)
+		if len(got) != 1 || !strings.HasSuffix(got[0].Remedy, c.remedy) {
+			t.Errorf("%s: findings %q, want one that ends with %q", name, got, c.remedy)
+		}
+		if printed := len(w.MissingPolicies(cluster)) > 0; printed != (c.remedy == promise) {
+			t.Errorf("%s: adopt prints a policy: %t, but the remedy is %q", name, printed, c.remedy)
 		}
 	}
 }

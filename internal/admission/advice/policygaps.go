@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -32,13 +31,21 @@ func (c Cluster) endpoint(pod *corev1.Pod, role string) Endpoint {
 // needed port with it. These are rules of the Pod for ingress, and rules of its clients for egress.
 func (c Cluster) lostRules(o podplan.Outline, port NeededPort) (lost []rule) {
 	before, after := ownNames(o), injectedNames(o)
+	known := set[ruleID]{}
 	for _, role := range roles {
 		pod := c.endpoint(o.Pod, role)
 		rules := slices.Concat(rulesOf(ingress, c.isolating(pod, ingress)...), c.egressTo(pod))
+		admitted := set[clients]{}
 		for _, r := range rules {
-			replaces := func(other rule) bool { return other.covers(port.Number, after) && other.hasClientsOf(r) }
-			known := func(other rule) bool { return equality.Semantic.DeepEqual(other.peers, r.peers) && other.samePolicy(r) }
-			if r.covers(port.Route.App, before) && !slices.ContainsFunc(rules, replaces) && !slices.ContainsFunc(lost, known) {
+			if r.covers(port.Number, after) {
+				admitted.addAll(r.clients())
+			}
+		}
+
+		shutOut := func(c clients) bool { return !admitted[c] && !admitted[c.widest()] }
+		for _, r := range rules {
+			isLost := r.covers(port.Route.App, before) && slices.ContainsFunc(r.clients(), shutOut)
+			if isLost && known.add(ruleID{r.policy, r.direction, keyOf(r.peers...)}) {
 				lost = append(lost, r)
 			}
 		}
@@ -46,41 +53,56 @@ func (c Cluster) lostRules(o podplan.Outline, port NeededPort) (lost []rule) {
 	return lost
 }
 
+// ruleID is the same for the rules of a policy that differ only in their ports.
+type ruleID struct {
+	policy    *networkingv1.NetworkPolicy
+	direction networkingv1.PolicyType
+	peers     string
+}
+
 // egressTo returns the rules that let Pods connect to a Pod. From other namespaces, it omits the
 // rules for all destinations, because most of those Pods are no clients.
 func (c Cluster) egressTo(pod Endpoint) []rule {
 	return slices.DeleteFunc(rulesOf(egress, c.Policies...), func(r rule) bool {
-		foreign := cmp.Or(r.policy.Namespace, pod.Namespace) != pod.Namespace
 		allDestinations := len(r.peers) == 0
-		return !r.includes(pod, pod.Namespace) || (foreign && allDestinations)
+		return !r.includes(pod, pod.Namespace) || (r.isOutside(pod.Namespace) && allDestinations)
 	})
 }
 
-func (r rule) samePolicy(other rule) bool {
-	return r.policy == other.policy && r.direction == other.direction
+// isOutside reports whether the rule's policy names another namespace.
+func (r rule) isOutside(namespace string) bool {
+	return cmp.Or(r.policy.Namespace, namespace) != namespace
 }
 
-// hasClientsOf reports whether the rule applies to all clients of another rule. It compares the
-// selectors as they are written, so it may miss that one includes another.
-func (r rule) hasClientsOf(other rule) bool {
-	switch {
-	case r.direction != other.direction:
-		return false
-	case r.direction == egress:
-		selector := r.policy.Spec.PodSelector
-		selectsAll := len(selector.MatchLabels)+len(selector.MatchExpressions) == 0
-		sameNamespace := r.policy.Namespace == other.policy.Namespace
-		return sameNamespace && (selectsAll || equality.Semantic.DeepEqual(selector, other.policy.Spec.PodSelector))
-	case len(r.peers) == 0 || len(other.peers) == 0:
-		return len(r.peers) == 0
-	}
-	for _, peer := range other.peers {
-		same := func(p networkingv1.NetworkPolicyPeer) bool { return equality.Semantic.DeepEqual(p, peer) }
-		if !slices.ContainsFunc(r.peers, same) {
-			return false
+// clients is a group of clients to which a rule applies. It has a selector as that is written, so a
+// comparison may miss that one group includes another.
+type clients struct {
+	direction networkingv1.PolicyType
+	// namespace is that of an egress rule.
+	namespace string
+	// selector is empty for all clients.
+	selector string
+}
+
+// widest returns the group that a rule without a selector has in the place of c.
+func (c clients) widest() clients { return clients{direction: c.direction, namespace: c.namespace} }
+
+// clients returns the peers of an ingress rule, and the Pods of the policy for an egress rule.
+func (r rule) clients() (groups []clients) {
+	if r.direction == egress {
+		group := clients{direction: egress, namespace: r.policy.Namespace}
+		if selector := r.policy.Spec.PodSelector; len(selector.MatchLabels)+len(selector.MatchExpressions) > 0 {
+			group.selector = keyOf(selector)
 		}
+		return []clients{group}
 	}
-	return true
+	if len(r.peers) == 0 {
+		return []clients{{direction: ingress}}
+	}
+	for _, peer := range r.peers {
+		groups = append(groups, clients{direction: ingress, selector: keyOf(peer)})
+	}
+	return groups
 }
 
 // closedPorts checks each port that clients need. Only doctor checks the peer ports, because it
@@ -101,7 +123,8 @@ func (w Workload) closedPorts(c Cluster) (out []podplan.Finding) {
 // of a Service, the workload is down. If only some rules lack the port, that may be harmless,
 // because their clients may use the Pod's other number.
 func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.Finding) {
-	remedy := fmt.Sprintf("allow the same clients at port %d; podlease adopt prints such a policy", port.Number)
+	allow := fmt.Sprintf("allow the same clients at port %d", port.Number)
+	allowWithAdopt := allow + "; podlease adopt prints such a policy"
 	policies := c.isolating(c.endpoint(o.Pod, annotations.RoleActive), ingress)
 	allows := func(number int32, names portNames) bool {
 		return slices.ContainsFunc(rulesOf(ingress, policies...), func(r rule) bool { return r.covers(number, names) })
@@ -116,22 +139,32 @@ func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.F
 	// A headless Service may exist only to give the Pods their names.
 	hasClients := slices.ContainsFunc(port.Services, func(s *corev1.Service) bool { return !isHeadless(s) })
 	closed := hasClients && len(policies) > 0 && !allows(port.Number, injectedNames(o))
-	switch {
-	case closed && (allows(route.App, ownNames(o)) || allows(route.Listen, nil)):
-		out = podplan.Found(podplan.ClientPortClosed, remedy, "no NetworkPolicy allows %s, so its clients fail "+
+	fails := func(remedy string) []podplan.Finding {
+		return podplan.Found(podplan.ClientPortClosed, remedy, "no NetworkPolicy allows %s, so its clients fail "+
 			"(the app listens at %d, and the name %q means the forwarder's port %d)", where, route.App, route.Name, route.Listen)
+	}
+	switch {
+	case closed && allows(route.App, ownNames(o)):
+		out = fails(allowWithAdopt)
+	case closed && allows(route.Listen, nil): // adopt admits only the clients that may reach the app's port
+		out = fails(allow)
 	case closed:
 		out = podplan.Found(podplan.PolicyOmitsPort, "if the app has clients, allow them at that port",
 			"no NetworkPolicy allows %s", where)
 	}
 
+	said := set[podplan.Finding]{}
 	for _, r := range c.lostRules(o, port) {
 		if closed && r.direction == ingress {
 			continue
 		}
+		remedy := allowWithAdopt
+		if r.isOutside(o.Pod.Namespace) { // adopt writes policies only for the workload's namespace
+			remedy = fmt.Sprintf("add port %d to that rule first", port.Number)
+		}
 		f := podplan.Found(podplan.PolicyOmitsPort, remedy, "the %s rules of NetworkPolicy %s allow the app's port %q, "+
 			"but not %s", r.direction, nameFrom(o.Pod.Namespace, r.policy), route.Name, where)
-		if !slices.Contains(out, f[0]) {
+		if said.add(f[0]) {
 			out = append(out, f...)
 		}
 	}
@@ -148,9 +181,12 @@ func nameFrom(namespace string, o metav1.Object) string {
 
 // EgressPolicies names the policies that limit the egress of an injected Pod, in either role.
 func (w Workload) EgressPolicies(c Cluster) (names []string) {
+	known := set[string]{}
 	for _, role := range roles {
 		for _, p := range c.isolating(c.endpoint(w.Pod, role), egress) {
-			names = appendNew(names, p.Name)
+			if known.add(p.Name) {
+				names = append(names, p.Name)
+			}
 		}
 	}
 	return names

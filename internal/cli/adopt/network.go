@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/manifest"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
@@ -20,7 +21,7 @@ const sidecarEgress = "DNS, the Redis nodes and the API server"
 func (p *planner) openEgress() {
 	if names := p.today.EgressPolicies(p.cluster); len(names) > 0 {
 		p.Steps = append(p.Steps, byHand("Allow the Pods to reach %s. NetworkPolicy %s limits their egress.",
-			sidecarEgress, strings.Join(names, ", ")))
+			sidecarEgress, plaintext.Some(names, MaxNamed)))
 	}
 }
 
@@ -60,7 +61,7 @@ func (p *planner) warnAboutForeignPolicies() {
 			strings.Join(forClients, " and "), p.Kind, strings.Join(forPeers, " and "), ingress)
 	}
 	p.warn("adopt cannot judge %s: if such a policy limits these Pods or their clients, first allow %s; "+
-		"also let the Pods reach %s", strings.Join(names, ", "), ingress, sidecarEgress)
+		"also let the Pods reach %s", plaintext.Some(names, MaxNamed), ingress, sidecarEgress)
 }
 
 // openPorts puts the missing NetworkPolicies before all other steps, and ends the way back with their

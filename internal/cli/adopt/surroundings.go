@@ -12,7 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// MaxNamed is how many workloads a message names. A large chart has about so many.
+// MaxNamed is how many objects a message names. A large chart has about so many workloads.
 const MaxNamed = 20
 
 // warnAboutInput finds signs that the user has meant another workload.
