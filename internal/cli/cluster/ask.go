@@ -23,8 +23,12 @@ type Answer struct {
 	Nodes []sidecarclient.Check
 	// Asked says whether the app has asked the sidecar. It is nil if the sidecar does not know.
 	Asked *bool
+	// Unready means that the sidecar's /readyz fails.
+	Unready bool
 	// Err is the reason if there is no reply. In this case, the other fields are not set.
 	Err error
+
+	passed bool // a second look has shown that the state did not last
 }
 
 // LacksQuorum reports whether the sidecar has answered that it reaches too few eligible nodes.
@@ -47,7 +51,7 @@ func (c *Cluster) Ask(ctx context.Context, candidates []Candidate) []Answer {
 			return Answer{}, err
 		}
 		ready, err := sidecar.Readiness(ctx)
-		return Answer{Document: leadership.Document, Nodes: ready.Nodes, Asked: ready.Asked}, err
+		return Answer{Document: leadership.Document, Nodes: ready.Nodes, Asked: ready.Asked, Unready: !ready.OK}, err
 	})
 	for i, err := range errs {
 		if err != nil {

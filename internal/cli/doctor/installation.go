@@ -50,7 +50,7 @@ func Examine(ctx context.Context, k *cluster.Cluster, namespace, version string)
 	if err := e.findCandidates(ctx); err != nil {
 		return e.diagnosis, err
 	}
-	e.answers = k.Ask(ctx, e.candidates)
+	e.answers = k.AskTwice(ctx, e.candidates)
 	e.findRoleLabels()
 	e.check(ctx, "components", e.findComponents)
 	e.check(ctx, "services", e.findServices)

@@ -36,6 +36,6 @@ func (r Request) GiveHeadStart(ctx context.Context, candidates []cluster.Candida
 			}
 			return false
 		},
-		lacksOrder: func(p pod) bool { return isNew(p) && (!p.answered() || p.inState(election.StatePaused)) },
+		lacksOrder: func(p pod) bool { return isNew(p) && (!p.answered() || p.answer.InState(election.StatePaused)) },
 	})
 }

@@ -32,6 +32,20 @@ var _ = Describe("status, doctor and step-down agree", func() {
 		Consistently(standby.writes, time.Second).Should(BeZero(), "the warning was wrong")
 	}, SpecTimeout(2*timeout))
 
+	It("that a hand-over waits for a process that does not end", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "hung-stop")
+		const reason = "stepped down; the lease is kept, because a process of the command still lives"
+		former, standby := answersAs("standby", reason), answersAs("standby", "held by west/hung-stop/orders-a")
+		former.State, former.Term, former.Identity = "stepped-down", "1", "west/hung-stop/orders-a"
+		standby.Holder = former.Identity
+		pod{ns, "orders", "orders-a", "standby", former, nil}.create(ctx)
+		pod{ns, "orders", "orders-b", "standby", standby, nil}.create(ctx)
+
+		Expect(diagnose(podlease(ctx, "doctor", "-n", ns, "-o=json")).of("no-active-pod")).To(
+			And(HaveField("Verdict", "warning"), HaveField("Found", ContainSubstring(reason))))
+		Expect(podlease(ctx, "status", "-n", ns).stdout).To(ContainSubstring("orders: no Pod is active"))
+	}, SpecTimeout(timeout))
+
 	It("that the holder is unready, and that a failed revision cannot replace it", func(ctx SpecContext) {
 		ws := newWorkers(ctx, "unready-holder")
 		holder := ws.startHolder(ctx, "orders-a")
