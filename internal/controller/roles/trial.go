@@ -117,7 +117,8 @@ type failure struct {
 	text   string
 }
 
-// explain adds what follows from the failure. It is empty if the failure has no text.
+// explain adds what follows from the failure. It is empty if the failure has no text. The event is
+// written once, before an old app has started again, so it must not promise that this app works.
 func (f failure) explain(u update, c candidate) string {
 	switch {
 	case f.text == "":
@@ -126,12 +127,12 @@ func (f failure) explain(u update, c candidate) string {
 		return f.text + ". No Pod of a working revision can take over. This Pod becomes Ready when its command " +
 			"works. Correct the command, or " + podview.RollbackAdvice
 	case u.earnsSecondTrial(c, f):
-		return fmt.Sprintf("%s. A Pod of the old revision keeps the role, and the controller repeats the trial once, in a "+
-			"minute. You can roll back instead; %s. To try sooner, run kubectl delete pod --namespace %s %s",
+		return fmt.Sprintf("%s. If a Pod of the old revision works again, the controller repeats the trial once, in a "+
+			"minute. Otherwise, roll back; %s. To try sooner, run kubectl delete pod --namespace %s %s",
 			f.text, podview.RestoreAdvice, c.Namespace, c.Name)
 	}
-	return fmt.Sprintf("%s. The rollout waits, and a Pod of the old revision keeps the role: fix the command or roll "+
-		"back; %s. To try this revision again, run kubectl delete pod --namespace %s %s",
+	return fmt.Sprintf("%s. The rollout waits. A Pod of the old revision takes over if its app can still start. Fix "+
+		"the command or roll back; %s. To try this revision again, run kubectl delete pod --namespace %s %s",
 		f.text, podview.RestoreAdvice, c.Namespace, c.Name)
 }
 

@@ -156,8 +156,8 @@ func TestTrialNeedsReadiness(t *testing.T) {
 func TestAFailurePromisesAnOldRevisionOnlyIfThereIsOne(t *testing.T) {
 	failed := podNamed("new", ofRevision("r2"), able, probed, gated(""), activeFor(28*time.Second), unready)
 	for want, others := range map[string][]*corev1.Pod{
-		"the old revision keeps the role": {podNamed("old", ofRevision("r1"), able, gated(commandWorks))},
-		"becomes Ready when its command":  nil,
+		"takes over if its app can":      {podNamed("old", ofRevision("r1"), able, gated(commandWorks))},
+		"becomes Ready when its command": nil,
 	} {
 		f := facts{newest: newestIs("r2", 0), roleLabel: annotations.Role, now: today}
 		f.pods = cached(t, append(others, failed)...)
@@ -173,14 +173,17 @@ func TestEachFailureSaysWhatElseToRestore(t *testing.T) {
 	neverReady := podNamed("new", ofRevision("r2"), able, probed, gated(""), activeFor(28*time.Second), unready)
 	exited := podNamed("new", ofRevision("r2"), able, probed, gated(commandOnTrial), crashed(1, time.Second))
 	for event, pods := range map[string][]*corev1.Pod{
-		"The rollout waits":            {old, neverReady},
-		"repeats the trial once":       {old, exited},
-		"No Pod of a working revision": {neverReady},
+		"takes over if its app can still start":    {old, neverReady},
+		"If a Pod of the old revision works again": {old, exited},
+		"No Pod of a working revision":             {neverReady},
 	} {
 		f := facts{newest: newestIs("r2", 0), roleLabel: annotations.Role, now: today, pods: cached(t, pods...)}
 		got := makePlan(f).failures[neverReady.UID]
 		if !strings.Contains(got, event) || strings.Count(got, "also restore the ConfigMaps") != 1 {
 			t.Errorf("the event is %q, want %q and the advice to restore the ConfigMaps", got, event)
+		}
+		if !strings.Contains(got, "then delete the Pods that crash") {
+			t.Errorf("the event is %q, want the advice to end the back-off", got)
 		}
 	}
 }

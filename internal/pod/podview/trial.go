@@ -7,9 +7,10 @@ import (
 )
 
 // RestoreAdvice follows each advice to undo a release that has failed its trial. An old Pod starts its
-// app anew after the trial, with the release's files and database, which an undo does not restore.
+// app anew after the trial, with the release's files and database, which an undo does not restore. The
+// kubelet restarts a crashing container only after a back-off of up to 5 minutes.
 const RestoreAdvice = "if the old Pods fail too, also restore the ConfigMaps, Secrets or database schema that the " +
-	"release has changed"
+	"release has changed, then delete the Pods that crash"
 
 // RollbackAdvice is for a workload that has failed a trial, and has no [Trusted] Pod left.
 const RollbackAdvice = "find a revision that has worked with podlease in kubectl rollout history, and run " +
