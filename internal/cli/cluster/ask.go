@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -70,7 +72,8 @@ func askAll[T any](
 	var asking sync.WaitGroup
 	for i, candidate := range candidates {
 		if reason := candidate.NotRunning(); reason != "" {
-			errs[i] = fmt.Errorf("the sidecar does not run: %s", reason)
+			_, initFailure := candidate.FailingInit()
+			errs[i] = errors.New(cmp.Or(initFailure, "the sidecar does not run: "+reason))
 			continue
 		}
 		places <- struct{}{}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -49,6 +50,63 @@ func TestTheAdviceForAWrongLabelNamesAReplacedServiceAccount(t *testing.T) {
 	for _, got := range []string{linesOf(&s.examination, s.roles), b.cause().advice} {
 		if !strings.Contains(got, "ServiceAccount was replaced") || !strings.Contains(got, "kubectl rollout restart") {
 			t.Errorf("doctor says %q, want the replaced ServiceAccount and a restart", got)
+		}
+	}
+}
+
+func TestDoctorAndStatusNameAFailingInitContainer(t *testing.T) {
+	type status = corev1.ContainerStatus
+	waits := func(reason string) corev1.ContainerState {
+		return corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}
+	}
+	exited := func(code int32) corev1.ContainerState {
+		return corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code}}
+	}
+	runs := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
+	const crashes, blamesSidecar = "init container verify has exited with code 2", "the sidecar does not run"
+
+	for name, tc := range map[string]struct {
+		verify        status
+		native, young bool
+		want          string
+	}{
+		"an exit":          {verify: status{State: exited(2)}, want: crashes},
+		"a back-off":       {verify: status{State: waits("CrashLoopBackOff"), LastTerminationState: exited(2)}, want: crashes},
+		"another try":      {verify: status{State: runs, LastTerminationState: exited(2)}, want: crashes},
+		"a native sidecar": {verify: status{State: exited(2)}, native: true, want: crashes},
+		"a new Pod":        {verify: status{State: exited(2)}, young: true, want: crashes},
+		"a missing image":  {verify: status{State: waits("ErrImagePull")}, want: "verify waits with ErrImagePull"},
+		"a missing volume": {verify: status{State: waits("PodInitializing")}, want: blamesSidecar},
+		"a late success":   {verify: status{State: exited(0), LastTerminationState: exited(2)}, want: blamesSidecar},
+		"a native sidecar that has recovered": {
+			verify: status{State: runs, Started: new(true), LastTerminationState: exited(2)}, native: true, want: blamesSidecar,
+		},
+	} {
+		s := newShop()
+		s.candidates = s.candidates[1:]
+		s.b.Spec.InitContainers = []corev1.Container{{Name: "verify"}, {Name: "podlease"}}
+		if tc.native {
+			s.b.Spec.InitContainers[0].RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
+		}
+		if tc.young {
+			s.b.CreationTimestamp.Time = time.Now()
+		}
+		tc.verify.Name = "verify"
+		s.b.Status.Phase = corev1.PodPending
+		s.b.Status.InitContainerStatuses = []status{tc.verify, {Name: "podlease", State: waits("PodInitializing")}}
+		s.answers = new(cluster.Cluster).Ask(t.Context(), s.candidates) // it asks no sidecar that does not run
+
+		role := cluster.Locks(s.candidates, s.answers)[0].Candidates[0]
+		if !strings.Contains(role.Problem, tc.want) || role.Reason != "" {
+			t.Errorf("%s: status has %+v, want only %q", name, role, tc.want)
+		}
+
+		got := linesOf(&s.examination, s.sidecars)
+		if len(s.diagnosis.Set) != 1 || strings.Contains(got, tc.want) == tc.young {
+			t.Errorf("%s: doctor says %q, want one line, with %q unless the Pod is new", name, got, tc.want)
+		}
+		if want := tc.want != blamesSidecar && !tc.young; strings.Contains(got, "--namespace shop b -c verify") != want {
+			t.Errorf("%s: doctor says %q, want the container's log: %v", name, got, want)
 		}
 	}
 }
