@@ -32,7 +32,7 @@ var _ = Describe("status, doctor and step-down agree", func() {
 		Consistently(standby.writes, time.Second).Should(BeZero(), "the warning was wrong")
 	}, SpecTimeout(2*timeout))
 
-	It("that a hand-over waits for a process that does not end", func(ctx SpecContext) {
+	It("that a hand-over waits for a hung process, and that a short wait for a token is normal", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "hung-stop")
 		const reason = "stepped down; the lease is kept, because a process of the command still lives"
 		former, standby := answersAs("standby", reason), answersAs("standby", "held by west/hung-stop/orders-a")
@@ -41,8 +41,16 @@ var _ = Describe("status, doctor and step-down agree", func() {
 		pod{ns, "orders", "orders-a", "standby", former, nil}.create(ctx)
 		pod{ns, "orders", "orders-b", "standby", standby, nil}.create(ctx)
 
-		Expect(diagnose(podlease(ctx, "doctor", "-n", ns, "-o=json")).of("no-active-pod")).To(
-			And(HaveField("Verdict", "warning"), HaveField("Found", ContainSubstring(reason))))
+		// Another lock's old standby has just acquired its lease.
+		winner := answersAs("active", "")
+		waiting := answersAs("standby", "waiting for a fencing token").Document
+		waiting.State, waiting.Term = "waiting-for-token", "1"
+		winner.first.Store(&waiting)
+		pod{ns, "mail", "mail-a", "standby", winner, nil}.create(ctx)
+
+		Expect(diagnose(podlease(ctx, "doctor", "-n", ns, "-o=json")).Set).To(And(
+			ContainElement(And(HaveField("Name", "no-active-pod"), HaveField("Found", ContainSubstring(reason)))),
+			Not(ContainElement(HaveField("Found", ContainSubstring("fencing token"))))))
 		Expect(podlease(ctx, "status", "-n", ns).stdout).To(ContainSubstring("orders: no Pod is active"))
 	}, SpecTimeout(timeout))
 

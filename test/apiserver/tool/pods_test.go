@@ -1,6 +1,7 @@
 package tool_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -30,12 +32,14 @@ type sidecar struct {
 	metrics string
 	asked   *bool                  // nil in an older sidecar
 	history *sidecarclient.History // the same
+	// first replaces the Document in one reply.
+	first atomic.Pointer[sidecarclient.Document]
 }
 
 func (s *sidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.RequestURI() { // a real sidecar refuses parameters that it does not know
 	case "/v1/leadership":
-		_ = json.NewEncoder(w).Encode(s.Document)
+		_ = json.NewEncoder(w).Encode(cmp.Or(s.first.Swap(nil), &s.Document))
 	case "/v1/history":
 		if s.history == nil {
 			w.WriteHeader(http.StatusNotFound)
