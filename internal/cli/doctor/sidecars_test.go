@@ -70,8 +70,10 @@ func TestDoctorAndStatusNameAFailingInitContainer(t *testing.T) {
 		native, young bool
 		want          string
 	}{
-		"an exit":          {verify: status{State: exited(2)}, want: crashes},
-		"a back-off":       {verify: status{State: waits("CrashLoopBackOff"), LastTerminationState: exited(2)}, want: crashes},
+		"an exit": {verify: status{State: exited(2)}, want: crashes},
+		"a back-off": {
+			verify: status{State: waits("CrashLoopBackOff"), LastTerminationState: exited(2)}, want: crashes,
+		},
 		"another try":      {verify: status{State: runs, LastTerminationState: exited(2)}, want: crashes},
 		"a native sidecar": {verify: status{State: exited(2)}, native: true, want: crashes},
 		"a new Pod":        {verify: status{State: exited(2)}, young: true, want: crashes},
