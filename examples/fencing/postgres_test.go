@@ -87,7 +87,7 @@ func startPostgres(ctx context.Context) *sql.DB {
 		<-server.Done()
 	})
 
-	db, err := sql.Open("pgx", fmt.Sprintf("host=127.0.0.1 port=%d user=recipes password=%s dbname=postgres", port, password))
+	db, err := sql.Open("pgx", fmt.Sprintf("postgres://recipes:%s@127.0.0.1:%d/postgres", password, port))
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(db.Close)
 	Eventually(func(g Gomega) {
