@@ -97,7 +97,7 @@ func TestOnlyAThrottledCommandGetsTheLowestPriority(t *testing.T) {
 	nicenessAfterStall := func() int {
 		time.Sleep(3 * time.Second) // the throttling of the start no longer counts
 		check(w.sidecar.Signal(syscall.SIGSTOP))
-		time.Sleep(time.Second)
+		time.Sleep(2500 * time.Millisecond) // long enough to threaten the permit
 		check(w.sidecar.Signal(syscall.SIGCONT))
 		time.Sleep(time.Second)
 		return w.niceness()

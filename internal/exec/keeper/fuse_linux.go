@@ -56,10 +56,21 @@ func fuseTime(kill time.Duration) time.Duration { return kill.Truncate(fuseStep)
 
 func (f *fuse) on() bool { return f.box != nil && !f.early }
 
+func (f *fuse) full() bool { return len(f.sockets) >= maxFuseGroups }
+
+// mayMissGroup reports whether a group that the guard has found may lack a socket.
+func (f *fuse) mayMissGroup() bool {
+	for _, socket := range f.sockets {
+		if socket == nil {
+			return true
+		}
+	}
+	return !f.on() || f.full()
+}
+
 func (f *fuse) add(group int) {
 	_, known := f.sockets[group]
-	hasRoom := len(f.sockets) < maxFuseGroups
-	if f.on() && group > 0 && !known && hasRoom {
+	if f.on() && group > 0 && !known && !f.full() {
 		f.replace(group)
 	}
 }

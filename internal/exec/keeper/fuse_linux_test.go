@@ -132,6 +132,28 @@ func TestAFuseGivesTheSocketOfAnEmptyGroupToTheFifthOne(t *testing.T) {
 	r.awaitEnd(fifth)
 }
 
+func TestOnlyAFuseWithRoomAndAllItsSocketsMissesNoGroup(t *testing.T) {
+	r := newFuseRig(t, time.Minute, unix.Connect)
+	expect := func(what string, want bool) {
+		t.Helper()
+		if got := r.mayMissGroup(); got != want {
+			t.Errorf("%s: may miss a group: got %t, want %t", what, got, want)
+		}
+	}
+	for range maxFuseGroups - 1 {
+		r.startGroup()
+	}
+	expect("a fuse with room", false)
+	r.set(boottime.Now() + 2*longestFuse)
+	expect("a fuse that cannot be set", true)
+	r.set(boottime.Now() + time.Minute)
+	expect("a fuse that is set again", false)
+	r.startGroup()
+	expect("a full fuse", true)
+	r.close()
+	expect("a fuse that is off", true)
+}
+
 func TestNoFuseFollowsOneThatHasBlownEarly(t *testing.T) {
 	r := newFuseRig(t, time.Minute, unix.Connect)
 	g, other := r.startGroup(), r.startGroup()

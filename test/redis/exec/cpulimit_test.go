@@ -114,13 +114,17 @@ var _ = Describe("A command under a CPU limit", func() {
 until [ -e "$LOG.busy" ]; do echo "nice $(nice)" >>"$LOG"; sleep 0.3; done
 while :; do echo "nice $(nice)" >>"$LOG"; done`
 			warning = "the command gets the lowest priority"
+			// A stall threatens a permit of the first TTL, but not one of the second.
+			threatened, safe = "--ttl=10s", "--ttl=100s"
 		)
 		var s *sidecartest.Sidecar
+		var ttl, script string
+		BeforeEach(func() { ttl, script = threatened, notesNiceness })
 		start := func(ctx SpecContext, busy bool, wrapper ...string) *command {
 			GinkgoHelper()
 			limit := newCPULimit(2000) // the start must not reach it
-			s = sidecar("only", nodes(1), "--require-command", "--ttl=100s")
-			c := newLockDir().startIn(append(limit.container(), wrapper...), "app", notesNiceness, follow(s)...)
+			s = sidecar("only", nodes(1), "--require-command", ttl, "--renew-interval=500ms")
+			c := newLockDir().startIn(append(limit.container(), wrapper...), "app", script, follow(s)...)
 			c.expectReady(ctx)
 			if busy {
 				limit.set(100)
@@ -132,9 +136,17 @@ while :; do echo "nice $(nice)" >>"$LOG"; done`
 		stall := func(pid int) {
 			GinkgoHelper()
 			Expect(syscall.Kill(pid, syscall.SIGSTOP)).To(Succeed())
-			time.Sleep(time.Second)
+			time.Sleep(2 * time.Second)
 			Expect(syscall.Kill(pid, syscall.SIGCONT)).To(Succeed())
 			time.Sleep(500 * time.Millisecond)
+		}
+		expectLowestPriority := func(ctx SpecContext, c *command) {
+			GinkgoHelper()
+			// On a busy machine, the command may not reach its limit in the first stall.
+			Eventually(func() string { stall(c.guardInContainer()); return c.readLog() }).WithContext(ctx).
+				Should(HaveSuffix("nice 19\n"))
+			Expect(c.tokens()).To(HaveLen(1))
+			Expect(c.Output()).To(MatchRegexp(warning + ".*PODLEASE_CPU_PROTECTION=off"))
 		}
 		expectOwnPriority := func(ctx SpecContext, c *command) {
 			GinkgoHelper()
@@ -146,15 +158,25 @@ while :; do echo "nice $(nice)" >>"$LOG"; done`
 
 		It("gets the lowest priority if it uses up the limit, also in its next start", func(ctx SpecContext) {
 			c := start(ctx, true)
-			// On a busy machine, the command may not reach its limit in the first stall.
-			Eventually(func() string { stall(c.guardInContainer()); return c.readLog() }).WithContext(ctx).
-				Should(HaveSuffix("nice 19\n"))
-			Expect(c.tokens()).To(HaveLen(1))
+			expectLowestPriority(ctx, c)
 
 			Expect(os.Remove(c.log + ".busy")).To(Succeed())
 			Expect(s.Post(ctx, "/v1/step-down?for=100ms")).Error().NotTo(HaveOccurred())
 			Eventually(c.readLog).WithContext(ctx).Should(MatchRegexp(`(?s)began.*began.*nice 19`))
 			Expect(strings.Count(c.Output(), warning)).To(Equal(1))
+		}, SpecTimeout(behaviour.Timeout))
+
+		It("keeps its priority if the delay does not threaten the permit", func(ctx SpecContext) {
+			ttl = safe
+			c := start(ctx, true)
+			stall(c.guardInContainer())
+			expectOwnPriority(ctx, c)
+		}, SpecTimeout(behaviour.Timeout))
+
+		It("gets the lowest priority after such a delay if the fuse is full", func(ctx SpecContext) {
+			ttl = safe
+			script = "for group in 2 3 4 5; do setsid sleep 600 & done\n" + notesNiceness
+			expectLowestPriority(ctx, start(ctx, true))
 		}, SpecTimeout(behaviour.Timeout))
 
 		It("keeps its priority if only the sidecar is slow", func(ctx SpecContext) {
