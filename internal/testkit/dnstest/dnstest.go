@@ -11,11 +11,23 @@ import (
 	"testing"
 )
 
-// Server resolves every name to one IPv4 address.
+// Server resolves every name to the same addresses.
 type Server struct {
-	conn   net.PacketConn
-	answer atomic.Pointer[[4]byte]
+	conn     net.PacketConn
+	answers  atomic.Pointer[[]netip.Addr]
+	handling atomic.Pointer[func(name string) Handling]
 }
+
+// Handling is what the server does with a query.
+type Handling uint8
+
+// The handlings.
+const (
+	Resolve Handling = iota
+	Deny             // reply that the name does not exist
+	Fail             // reply that the server has failed
+	Ignore           // send no reply
+)
 
 // Start listens at a UDP address, and resolves names to 127.0.0.1. The test closes the server.
 func Start(tb testing.TB, addr string) *Server {
@@ -27,12 +39,22 @@ func Start(tb testing.TB, addr string) *Server {
 	tb.Cleanup(func() { _ = conn.Close() })
 	s := &Server{conn: conn}
 	s.Move("127.0.0.1")
+	s.Handle(func(string) Handling { return Resolve })
 	go s.serve()
 	return s
 }
 
-// Move changes the address of all names.
-func (s *Server) Move(ip string) { s.answer.Store(new(netip.MustParseAddr(ip).As4())) }
+// Move changes the addresses of all names. The server keeps their order.
+func (s *Server) Move(ips ...string) {
+	var answers []netip.Addr
+	for _, ip := range ips {
+		answers = append(answers, netip.MustParseAddr(ip))
+	}
+	s.answers.Store(&answers)
+}
+
+// Handle lets choose decide on each query. The name has a final dot.
+func (s *Server) Handle(choose func(name string) Handling) { s.handling.Store(&choose) }
 
 // Dial connects a resolver to this server.
 func (s *Server) Dial(ctx context.Context) (net.Conn, error) {
@@ -46,20 +68,51 @@ func (s *Server) serve() {
 		if err != nil {
 			return
 		}
-		_, _ = s.conn.WriteTo(s.reply(query[:n]), client)
+		if reply := s.reply(query[:n]); reply != nil {
+			_, _ = s.conn.WriteTo(reply, client)
+		}
 	}
 }
 
-// reply answers a query with one question (RFC 1035, section 4.1).
+// reply answers a query with one question (RFC 1035, section 4.1), or returns nil.
 func (s *Server) reply(query []byte) []byte {
-	const headerSize, answerCount, typeA = 12, 7, 1
+	const headerSize, responseCode, answerCount, typeA, typeAAAA = 12, 3, 7, 1, 28
+	const serverFailure, nameError = 2, 3
 	nameEnd := headerSize + bytes.IndexByte(query[headerSize:], 0) + 1
 	question := query[headerSize : nameEnd+4]
 	reply := slices.Concat(query[:2], []byte{0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, question)
-	if query[nameEnd+1] != typeA {
+
+	switch (*s.handling.Load())(nameOf(question)) {
+	case Ignore:
+		return nil
+	case Deny:
+		reply[responseCode] |= nameError
 		return reply
+	case Fail:
+		reply[responseCode] |= serverFailure
+		return reply
+	case Resolve:
 	}
-	reply[answerCount] = 1
-	ttlAndLength := []byte{0, 0, 0, 0, 0, 4}
-	return slices.Concat(reply, question, ttlAndLength, s.answer.Load()[:])
+
+	for _, answer := range *s.answers.Load() {
+		kind, length := byte(typeAAAA), byte(net.IPv6len)
+		if answer.Is4() {
+			kind, length = typeA, net.IPv4len
+		}
+		if kind == query[nameEnd+1] {
+			reply[answerCount]++
+			ttlAndLength := []byte{0, 0, 0, 0, 0, length}
+			reply = slices.Concat(reply, question, ttlAndLength, answer.AsSlice())
+		}
+	}
+	return reply
+}
+
+func nameOf(question []byte) string {
+	var name []byte
+	for rest := question; rest[0] != 0; rest = rest[1+rest[0]:] {
+		name = append(name, rest[1:1+rest[0]]...)
+		name = append(name, '.')
+	}
+	return string(name)
 }

@@ -172,7 +172,7 @@ const plainTimeout = 500 * time.Millisecond
 func (n *Node) pingInPlainText(ctx context.Context) pingResult {
 	ctx, cancel := context.WithTimeout(ctx, min(n.cfg.DialTimeout, plainTimeout))
 	defer cancel()
-	conn, err := n.cfg.Dial(ctx, n.addr.Network, n.addr.Endpoint)
+	conn, err := n.dialByName(ctx)
 	if err != nil {
 		return pingIgnored
 	}

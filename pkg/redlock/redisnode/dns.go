@@ -17,14 +17,14 @@ type knownServer struct{ endpoint, serverID string }
 func (n *Node) dialServer(ctx context.Context) (conn net.Conn, unresolved, err error) {
 	known := n.known.Load()
 	if known == nil {
-		conn, err = n.cfg.Dial(ctx, n.addr.Network, n.addr.Endpoint)
+		conn, err = n.dialByName(ctx)
 		return conn, nil, err
 	}
 	// This leaves time for the known server. It is more than a second, because a busy server may drop
 	// the first packet of a connection, and TCP sends another one after a second.
 	resolving, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout*3/4)
 	defer cancel()
-	conn, err = n.cfg.Dial(resolving, n.addr.Network, n.addr.Endpoint)
+	conn, err = n.dialByName(resolving)
 	if _, fromDNS := errors.AsType[*net.DNSError](err); !fromDNS {
 		return conn, nil, err
 	}

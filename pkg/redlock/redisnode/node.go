@@ -42,7 +42,8 @@ const maxQueue = 4096
 // Config describes a node.
 type Config struct {
 	// Address says how to reach the server, in a form that [ParseAddress] accepts:
-	// host:port, redis://[user@]host:port[/db], rediss://… or unix:///path.
+	// host:port, redis://[user@]host:port[/db], rediss://… or unix:///path. In a Pod, the node
+	// looks up a host that ends in .svc with the cluster's domain first, unless Dial is set.
 	Address string
 	// Name identifies the node in messages and metrics. The default is the address without
 	// its user.
@@ -95,6 +96,7 @@ type Config struct {
 type Node struct {
 	cfg         Config
 	addr        Address
+	fullName    string          // the host with the cluster's domain, or empty; see servicename.go
 	ctx         context.Context // lives as long as the node
 	cancel      context.CancelFunc
 	eligibility atomic.Pointer[eligibility]
@@ -157,8 +159,11 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 
-	dialsItself := cfg.Client == nil && cfg.Dial == nil && cfg.DialTimeout == 0
-	n.keepsSlowConnections = n.addr.TLS && dialsItself && seesAcknowledgements
+	dialsItself := cfg.Client == nil && cfg.Dial == nil
+	n.keepsSlowConnections = n.addr.TLS && dialsItself && cfg.DialTimeout == 0 && seesAcknowledgements
+	if dialsItself && n.addr.Network == "tcp" { // another dialer may resolve names elsewhere
+		n.fullName = fullServiceName(n.addr.host())
+	}
 	if err := n.cfg.complete(n.addr); err != nil {
 		return nil, err
 	}

@@ -107,7 +107,7 @@ func (n *Node) checkPath(ctx context.Context, conn net.Conn) error {
 func (n *Node) nameHasLeft(ctx context.Context, server net.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
 	defer cancel()
-	answers, err := net.DefaultResolver.LookupIP(ctx, "ip", n.addr.host())
+	answers, err := n.lookUp(ctx)
 	tcp, isTCP := server.(*net.TCPAddr)
 	return err == nil && isTCP && !slices.ContainsFunc(answers, tcp.IP.Equal)
 }

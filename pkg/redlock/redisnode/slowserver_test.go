@@ -197,17 +197,19 @@ var _ = Describe("With TLS, a node", func() {
 			Eventually(proxy.Handshakes).Should(Equal(2))
 		})
 
-		It("when the name moves", func() {
-			dns := dnstest.Start(GinkgoTB(), "127.0.0.1:0")
-			nameserver.Store(dns)
-			DeferCleanup(func() { nameserver.Store(nil) })
+		DescribeTable("when the name moves", func(host string, full, others dnstest.Handling) {
+			dns := startClusterDNS(full, others)
 			_, port, _ := net.SplitHostPort(proxy.Addr())
-			cfg.Address = "rediss://redis.test:" + port
+			cfg.Address = "rediss://" + host + ":" + port
 			other := link.StartAt(GinkgoTB(), "127.0.0.2:"+port, server.Addr())
 			beginToWait()
 			dns.Move("127.0.0.2")
 			Eventually(other.Handshakes).Should(Equal(1))
-		})
+		},
+			Entry("in any DNS", "redis.test", dnstest.Ignore, dnstest.Resolve),
+			Entry("in a cluster whose outside DNS is silent", service, dnstest.Resolve, dnstest.Ignore),
+			Entry("outside the cluster, but ends in .svc", service, dnstest.Deny, dnstest.Resolve),
+		)
 	},
 		Entry("for a reply", func() {
 			connect()

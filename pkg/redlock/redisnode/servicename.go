@@ -1,0 +1,102 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strings"
+)
+
+// The name of a Kubernetes Service may end in .svc, and leave the cluster's domain to the search list.
+// With a low ndots, the resolver first asks the DNS outside the cluster for such a name. If that DNS
+// is silent, it uses up the time of each dial. So the node adds the domain itself.
+
+// resolvConf is a variable only for tests.
+var resolvConf = "/etc/resolv.conf"
+
+// maxResolvConf is far more than a search list needs. Kubernetes allows 2048 characters.
+const maxResolvConf = 64 << 10
+
+// fullServiceName returns host with the cluster's domain and a final dot. It returns "" if host does
+// not end in .svc, or if the process does not run in a cluster.
+func fullServiceName(host string) string {
+	if !strings.HasSuffix(strings.ToLower(host), ".svc") {
+		return ""
+	}
+	file, err := os.Open(resolvConf)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = file.Close() }()
+	conf, _ := io.ReadAll(io.LimitReader(file, maxResolvConf)) // after an error, the resolver's own search remains
+
+	domain := clusterDomain(searchList(string(conf)))
+	if domain == "" {
+		return ""
+	}
+	return host + "." + domain + "."
+}
+
+// searchList returns the domains in lower case, and without a final dot. The last line with "search" or
+// "domain" counts, see resolv.conf(5).
+func searchList(conf string) (domains []string) {
+	for line := range strings.Lines(strings.ToLower(conf)) {
+		words := strings.Fields(line)
+		if len(words) > 0 && (words[0] == "search" || words[0] == "domain") {
+			domains = words[1:]
+		}
+	}
+	for i, domain := range domains {
+		domains[i] = strings.TrimSuffix(domain, ".")
+	}
+	return domains
+}
+
+// clusterDomain returns the first domain D for which the list also has svc.D, or "". The kubelet puts
+// the Pod's own cluster first. A later domain may lead to the servers of another cluster.
+func clusterDomain(searchList []string) string {
+	for _, domain := range searchList {
+		if slices.Contains(searchList, "svc."+domain) {
+			return domain
+		}
+	}
+	return ""
+}
+
+// dialByName connects to the address of the node.
+func (n *Node) dialByName(ctx context.Context) (net.Conn, error) {
+	if n.fullName == "" {
+		return n.cfg.Dial(ctx, n.addr.Network, n.addr.Endpoint)
+	}
+	host, port, _ := net.SplitHostPort(n.addr.Endpoint) // ParseAddress has checked it
+	conn, err := n.cfg.Dial(ctx, n.addr.Network, net.JoinHostPort(n.fullName, port))
+	if notFound(err) {
+		return n.cfg.Dial(ctx, n.addr.Network, n.addr.Endpoint)
+	}
+	if unresolved, ok := errors.AsType[*net.DNSError](err); ok {
+		renamed := *unresolved // look-ups that run at the same time share their error
+		renamed.Name = host
+		return nil, &net.OpError{Op: "dial", Net: n.addr.Network, Err: &renamed}
+	}
+	return conn, err
+}
+
+// lookUp returns the addresses that dialByName would try.
+func (n *Node) lookUp(ctx context.Context) ([]net.IP, error) {
+	if n.fullName != "" {
+		if answers, err := net.DefaultResolver.LookupIP(ctx, "ip", n.fullName); !notFound(err) {
+			return answers, err
+		}
+	}
+	return net.DefaultResolver.LookupIP(ctx, "ip", n.addr.host())
+}
+
+// notFound reports whether the DNS has denied a name. After any other error, the name may exist, and the
+// search list could lead to another cluster's server instead.
+func notFound(err error) bool {
+	dns, ok := errors.AsType[*net.DNSError](err)
+	return ok && dns.IsNotFound
+}
