@@ -16,13 +16,21 @@ const clientTimeout = 2 * time.Second
 
 // connect returns a client for commands that candidates do not use, such as SCAN and INFO.
 func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
-	address, err := redisnode.ParseAddress(cfg.Address)
+	options, err := clientOptions(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
+	return redis.NewClient(&options), nil
+}
+
+func clientOptions(ctx context.Context, cfg redisnode.Config) (redis.Options, error) {
+	address, err := redisnode.ParseAddress(cfg.Address)
+	if err != nil {
+		return redis.Options{}, err
+	}
 
 	redis.SetLogger(discard{}) // the client also returns its errors
-	options := &redis.Options{
+	options := redis.Options{
 		Network: address.Network, Addr: address.Endpoint, DB: address.DB, MaxRetries: -1, DisableIdentity: true,
 		DialTimeout: clientTimeout, DialerRetries: 1, ReadTimeout: clientTimeout, WriteTimeout: clientTimeout,
 		ContextTimeoutEnabled:    true,
@@ -30,21 +38,21 @@ func connect(ctx context.Context, cfg redisnode.Config) (*redis.Client, error) {
 	}
 
 	if options.Username, options.Password, err = cfg.Credentials(ctx); err != nil {
-		return nil, err
+		return redis.Options{}, err
 	}
 	if address.TLS {
 		if options.TLSConfig, err = cfg.TLS(); err != nil {
-			return nil, err
+			return redis.Options{}, err
 		}
 	}
 
 	user, password := plaintext.Credentials(options.Username, options.Password)
 	cleaned := user != options.Username || password != options.Password
-	if cleaned && refusesLogin(ctx, *options) { // as a redisnode.Node does
+	if cleaned && refusesLogin(ctx, options) { // as a redisnode.Node does
 		options.Username = user
 		options.Password = password
 	}
-	return redis.NewClient(options), nil
+	return options, nil
 }
 
 func refusesLogin(ctx context.Context, options redis.Options) bool {
