@@ -81,6 +81,8 @@ func (s *story) command(d *datadriven.TestData) error {
 		return w.run(length)
 	case "restart":
 		return s.eachNode(d, func(i int) { w.restart(w.nodes[i]) })
+	case "memory":
+		return s.eachNode(d, func(i int) { w.nodes[i].full = d.HasArg("full") })
 	case "clock":
 		var step string
 		d.ScanArgs(s.t, "step", &step)
@@ -110,6 +112,10 @@ func (s *story) about(d *datadriven.TestData, c *testCandidate) error {
 	case "priority":
 		p, err := strconv.Atoi(d.CmdArgs[1].Key)
 		c.step(event{kind: eventPriority, priority: p})
+		return err
+	case "limit":
+		p, err := strconv.Atoi(d.CmdArgs[1].Key)
+		c.step(event{kind: eventLimit, priority: p})
 		return err
 	case "link":
 		return s.link(d, c)
