@@ -181,14 +181,14 @@ test-image: $(GOTESTSUM) ## Test the program that writes the images
 .PHONY: sim
 sim: ## Simulate the lock, whole Pods and rollouts from fixed seeds, explore small systems, and break each rule on purpose
 	go test -count 1 -timeout 20m ./pkg/redlock -v \
-	  -run 'Test(Simulation|OtherWorlds|AFreeLockGetsAHolder|Exploration|SeedsReplay|FencingTokensGrowWhileCountersExpire|Mutants)' \
+	  -run 'Test(Simulation|OtherWorlds|AFreeLockGetsAHolder|FaultsThatStay|Exploration|SeedsReplay|FencingTokensGrowWhileCountersExpire|Mutants)' \
 	  -args -sim.seeds=2000 -explore.size=1 -mutants
 	go test -count 1 -timeout 20m ./test/podsim -v -args -sim.seeds=500 -mutants
 	go test -count 1 -timeout 20m ./internal/controller/roles -args -seeds=200
 
 .PHONY: sim-long
 sim-long: ## Simulate the lock and whole Pods from new seeds for SIMFOR (1h); a failed seed prints how to replay it
-	go test -count 1 -timeout 0 ./pkg/redlock ./test/podsim -run '^Test(Simulation|AFreeLockGetsAHolder|Pods|Lead)$$' -v \
+	go test -count 1 -timeout 0 ./pkg/redlock ./test/podsim -run '^Test(Simulation|AFreeLockGetsAHolder|FaultsThatStay|Pods|Lead)$$' -v \
 	  -args -sim.first=$(SIMFIRST) -sim.for=$(SIMFOR)
 
 .PHONY: test-repeat

@@ -24,10 +24,14 @@ type memoryNode struct {
 	fenceExpires  time.Duration // by its clock; 0 for never
 	expiredFences int
 
-	full    bool // out of memory: no new key
-	unfit   bool // a replica
-	frozen  bool
-	waiting []func() // requests to a frozen node
+	full     bool // out of memory: no new key
+	readOnly bool // its disk fails: no write at all
+	unfit    bool // a replica
+	frozen   bool
+	waiting  []func() // requests to a frozen node
+
+	syncTakes time.Duration // how long its disk delays the reply to a write, and all requests behind it
+	syncedAt  time.Duration
 
 	work      time.Duration // how long it works on a request; it handles one after the other
 	busyUntil time.Duration
@@ -77,6 +81,7 @@ func (n *memoryNode) shown(now time.Duration) string {
 var (
 	errReplica = &NodeError{Node: "it", Kind: KindUnfit, Err: errors.New("is a replica")}
 	errMemory  = &NodeError{Node: "it", Kind: KindMemory, Err: errors.New("is out of memory")}
+	errDisk    = &NodeError{Node: "it", Kind: KindMemory, Err: errors.New("cannot save its data")}
 )
 
 func (n *memoryNode) execute(trueTime time.Duration, req Request, publish func(Notice)) (Reply, error) {
@@ -92,6 +97,8 @@ func (n *memoryNode) execute(trueTime time.Duration, req Request, publish func(N
 	switch {
 	case n.unfit:
 		return Reply{}, errReplica
+	case n.readOnly && req.Op != OpProbe && n.owner == req.Token:
+		return Reply{}, errDisk
 	case req.Op == OpRelease:
 		r.Outcome = n.release(req, publish)
 	case n.owner != "" && (n.owner != req.Token || req.Op == OpProbe):
@@ -105,6 +112,8 @@ func (n *memoryNode) execute(trueTime time.Duration, req Request, publish func(N
 		r.Outcome = Late
 	case n.owner == "" && n.full:
 		return Reply{}, errMemory
+	case n.owner == "" && n.readOnly:
+		return Reply{}, errDisk
 	case n.owner == "":
 		r.Outcome, n.owner, n.expires = Taken, req.Token, now+req.TTL
 		n.count(now, req, 1)

@@ -205,6 +205,30 @@ var mutants = []mutant{
 		edits: []edit{{file: "contending.go",
 			old: `tie := refusals > 0`, new: `tie := refusals < 0`}},
 	},
+	{ // rule 11
+		name: "each attempt begins at a node that refuses writes", harm: "the lock has had no holder",
+		test: "TestFaultsThatStay",
+		edits: []edit{{file: "contending.go",
+			old: `m.standby.failedFirst = slices.Index(m.order, a.first) + 1`, new: ``}},
+	},
+	{ // rule 11
+		name: "a candidate never asks the nodes behind a busy first one", harm: "no majority works",
+		test: "TestCandidatesBehindABusyFirstNodeLearnThatTheOthersFail",
+		edits: []edit{{file: "contending.go",
+			old: `m.standby.blind++`, new: ``}},
+	},
+	{
+		name: "a probe clears a failed take", harm: "no majority works",
+		test: "TestFaultsThatStay",
+		edits: []edit{{file: "outage.go",
+			old: `e.reply.Outcome.grants() || e.reply.InQuarantine`, new: `true`}},
+	},
+	{
+		name: "a failed take outlasts the repair", harm: "all servers work",
+		test: "TestFaultsThatStay",
+		edits: []edit{{file: "outage.go",
+			old: `m.nodes[i].writeErr = nil`, new: `_ = i`}},
+	},
 	{ // rule 15
 		name: "a standby does not check a key that it only assumes", harm: "no lease .* after the keys",
 		test: "TestAFreeLockGetsAHolder",

@@ -26,6 +26,7 @@ import (
 //	run.go           scheduled work that must succeed only once
 //	nodeview.go      one node: its last replies, and the requests to it
 //	ballot.go        the votes for one token
+//	outage.go        nodes that answer probes, but fail takes
 //	reasons.go       who holds the lock, and why this candidate does not
 //
 // These files have what a Locker knows about its nodes from the replies for all locks:
@@ -64,6 +65,7 @@ type lockStateMachine struct {
 
 	callBegan    time.Duration     // when the caller began to contend
 	attemptBegan time.Duration     // when the current attempt began, including its probes
+	lastTakeAt   time.Duration     // when the last take was sent
 	err          error             // why the state machine neither contends nor holds the lease; else nil
 	tally        map[Result]uint64 // finished attempts; no renewals
 	random       [randomBytes]byte // the randomness of the current step
@@ -226,6 +228,7 @@ func newLockStateMachine(s *servers, lock string, keys Keys) *lockStateMachine {
 func (m *lockStateMachine) step(now time.Duration, e event) output {
 	m.out = output{sends: m.out.sends[:0], rounds: m.out.rounds[:0], changes: m.out.changes[:0]}
 	m.random = e.random
+	m.expireOutage(now)
 
 	switch e.kind {
 	case eventTick:

@@ -5,7 +5,8 @@ import "time"
 // NodeStatus is what a candidate knows about one node.
 type NodeStatus struct {
 	Name string
-	// Up reports whether the last request was answered.
+	// Up reports whether the last request was answered. While the lock has no holder, a node that has
+	// failed the last request for a vote is not up either, even if it answers probes.
 	Up bool
 	// Unfit says why the node is ineligible: it is a replica, a cluster member, the same server
 	// as another name, … It is empty if the node is eligible, or if that is not yet known.
@@ -20,7 +21,7 @@ type NodeStatus struct {
 	Latency time.Duration
 	// LastReply is how long ago the node last answered. It is negative if the node never has.
 	LastReply time.Duration
-	// Err is the error of the last request, or nil if the node answered it.
+	// Err is the error because of which the node is not up, or nil.
 	Err error
 	// Errors counts failed requests by kind since the start.
 	Errors map[ErrorKind]uint64

@@ -144,6 +144,7 @@ type link struct {
 	lastRequest time.Duration
 	lastReply   time.Duration
 	lastTake    time.Duration // when the candidate last asked for a vote
+	takeFailed  bool          // the last such request has ended in an error
 	serverID    string        // the server that the candidate has last seen
 	firstSeen   time.Duration // when it first saw that server, by its own clock
 }
@@ -305,6 +306,9 @@ func (c *testCandidate) send(s send) {
 				return
 			}
 			answered = true
+			if s.request.Op == OpTake {
+				l.takeFailed = err != nil
+			}
 			if err == nil {
 				r.KnownFor = l.see(r.ServerID, c.local())
 			}
@@ -351,10 +355,13 @@ func (c *testCandidate) transmit(s send, l *link, finish func(Reply, error)) {
 	w.at(l.lastRequest, func() {
 		node.whenFree(w, func() {
 			reply, err := node.execute(w.now, s.request, func(n Notice) { w.publish(node, s.request.Keys, n) })
+			if wrote := reply.Outcome.grants() || reply.Outcome == Released; wrote {
+				node.syncedAt = w.now + node.syncTakes
+			}
 			if l.cut || l.deaf {
 				return
 			}
-			l.lastReply = max(l.lastReply, w.now+l.trip(w))
+			l.lastReply = max(l.lastReply, max(w.now, node.syncedAt)+l.trip(w))
 			w.at(l.lastReply, func() { finish(reply, err) })
 		})
 	})
@@ -362,6 +369,10 @@ func (c *testCandidate) transmit(s send, l *link, finish func(Reply, error)) {
 
 // whenFree calls do when the node has done its earlier work.
 func (n *memoryNode) whenFree(w *world, do func()) {
+	if w.now < n.syncedAt {
+		w.at(n.syncedAt, func() { n.whenFree(w, do) })
+		return
+	}
 	if n.work == 0 {
 		n.whenAwake(do)
 		return
