@@ -101,7 +101,8 @@ type Workload interface {
 // must return at once, and must not call the candidate.
 type Commands interface {
 	// Live reports whether a process of a command may live. Until it is gone, the candidate does not
-	// release its lease, and a hand-over renews it, even beyond the stop budget.
+	// release its lease, and a hand-over renews it, even beyond the stop budget. A standby does not
+	// contend meanwhile.
 	Live() bool
 	// Frozen reports whether no command can start, because podlease exec does not answer. The
 	// candidate then leaves the lease to others.
@@ -174,6 +175,9 @@ type Health struct {
 	SinceQuorum time.Duration
 	// TTL is the TTL of the lease. The limits for both times depend on it.
 	TTL time.Duration
+	// Overdue says that a process of [Config.Commands] still lives a TTL after its grace period and its
+	// stop budget. The candidate begins no new term before that process has ended.
+	Overdue bool
 }
 
 // Stats has values for metrics.
