@@ -22,6 +22,7 @@ type command struct {
 	stopTakes   time.Duration // after SIGTERM
 	// unkillable makes the child outlive SIGKILL, as after a change of its user.
 	unkillable bool
+	givenUp    bool // an operator has accepted that the child may act beside the next holder
 	pausedTill time.Duration
 
 	began      time.Duration

@@ -1,6 +1,7 @@
 package podsim_test
 
 import (
+	"slices"
 	"syscall"
 	"time"
 
@@ -62,6 +63,7 @@ func faults() []fault {
 		ordering("drain", 3, "/v1/drain"),
 		ordering("retire", 2, "/v1/retire"),
 		ordering("resume", 8, "/v1/resume"),
+		{"an operator ends the wait for a hung process", 4, (*pod).reportStopped},
 		lasting("cut off from the nodes", 4, func(p *pod) *int { return &p.cutOff }),
 		lasting("connections are refused", 4, func(p *pod) *int { return &p.refuses }),
 		{"the lease ends early", 5, func(p *pod) { p.disturbed(); p.sidecar.deliver(p.sidecar.loseEarly) }},
@@ -126,6 +128,17 @@ func (p *pod) closeConnections() {
 	if p.forwarder != nil {
 		p.forwarder.link.close()
 	}
+}
+
+// reportStopped is the runbook's way out of a hand-over that waits for a process which outlives SIGKILL.
+func (p *pod) reportStopped() {
+	p.orderLate(func(c *sidecar) {
+		hangs := func(old *command) bool { return old.unkillable && !old.main && old.child }
+		if i := slices.IndexFunc(p.commands, hangs); i >= 0 && len(p.commands) == 1 && p.forwarder == nil {
+			p.commands[i].givenUp = true
+			c.control("/v1/stopped", false)
+		}
+	})
 }
 
 func (p *pod) crashSidecar() {

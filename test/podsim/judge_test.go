@@ -47,7 +47,7 @@ func (c *command) watch() {
 // excused reports whether podlease exec cannot kill the command.
 func (c *command) excused() bool {
 	unheard := max(c.unheardAt, c.keeper.guardedAt) > c.exitedAt-permits.SilenceLimit(c.times.TTL)
-	return c.now < c.keeper.guardedAt || c.unkillable && !c.main && unheard
+	return c.now < c.keeper.guardedAt || c.unkillable && !c.main && (unheard || c.givenUp)
 }
 
 // acts reports whether the Pod acts, and whether a limit of the guarantees covers that.
@@ -149,6 +149,19 @@ func (p *pod) judgeDelays() {
 	announced := p.imageSignalAt != 0 && p.undisturbed(p.deletedAt) && p.sidecar.resumedAt < p.deletedAt
 	if announced && p.guard.runs() && p.now > max(p.idleSince, p.imageSignalAt)+2*s {
 		p.fail("podlease exec of %s does not exit after the image's stop signal", p.name)
+	}
+}
+
+// judgeStart checks that an active Pod's command starts. The processes of an earlier command have their
+// grace period, and may then be slow to die.
+func (p *pod) judgeStart() {
+	active := p.sidecar.stateMachine.Phase() == candidate.Active
+	runs := slices.ContainsFunc(p.commands, func(c *command) bool { return c.main })
+	if !p.mode.hasExec() || !active || runs || !p.undisturbed(p.now) {
+		p.startDueSince = p.now
+	}
+	if p.now > p.startDueSince+p.grace+p.times.StopBudget+permits.SilenceLimit(p.times.TTL)+3*s {
+		p.fail("%s is active, but its command does not start", p.name)
 	}
 }
 

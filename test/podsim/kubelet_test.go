@@ -48,6 +48,7 @@ type pod struct {
 	frozenAt                 time.Duration // the end of the last freeze of the sidecar or a guard
 	plannedAt                time.Duration // when an order has ended the last term; 0 after another end
 	idleSince, stoppingSince time.Duration // see judgeDelays
+	startDueSince            time.Duration // see judgeStart
 	stuck, pausedForGood     bool          // its processes neither thaw nor restart
 }
 

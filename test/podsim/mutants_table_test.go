@@ -4,6 +4,7 @@ package podsim_test
 const (
 	overlap = "two Pods act"
 	outage  = "no Pod works"
+	noStart = "its command does not start"
 )
 
 const (
@@ -45,6 +46,9 @@ func mutants() []mutant {
 		{"a hand-written drain hook announces no deletion", "the image's stop signal", in(worker, deletions),
 			edit("internal/candidate/ending.go", `e.Deletion = DeletionLikely`, `e.Deletion = DeletionPossible`)},
 
+		{"a standby contends beside a process that hangs", noStart, in(worker, hangs),
+			edit(actorsFile, `return m.phase == Standby && m.acts[Command]`, `return false`)},
+
 		// Kubernetes.
 		{"the restart rule spares a crash", overlap, in(restarts, crashes),
 			edit("internal/cmdline/exit/restart.go", `[]int32{OK, Unfit}`, `[]int32{OK, Settings, Unfit}`)},
@@ -52,6 +56,8 @@ func mutants() []mutant {
 			edit("internal/sidecar/podstatus/deletion.go", `retries.failed(state{}, err)`, `return deletion{}, err`)},
 
 		// The sidecar's side of the command.
+		{"a process that outlives SIGKILL counts as the app", noStart, in(worker, hangs),
+			edit(commandsFile, `p.hungAt != 0 && now >= p.hungAt`, `false`)},
 		{"a closed connection confirms the stop", overlap, in(worker, connections),
 			edit(commandsFile,
 				`func (c *Commands) Disconnect(program string) {`,

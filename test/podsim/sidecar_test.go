@@ -57,7 +57,7 @@ func (p *pod) startSidecar() {
 	c.makeHandlers()
 	c.observe()
 	c.step(candidate.Event{Kind: candidate.Start, Orders: p.kept})
-	c.every(200*ms, func() { c.observe(); c.judgeDelays() })
+	c.every(200*ms, func() { c.observe(); c.judgeDelays(); c.judgeStart() })
 	c.every(p.times.RenewInterval, c.renew)
 	c.in(0, func() {}) // carries out the first effects
 }
@@ -183,7 +183,10 @@ func (c *sidecar) stopContending() {
 
 func (c *sidecar) observe() {
 	e := candidate.Event{Kind: candidate.Observed, Stopped: c.stateMachine.Phase() == candidate.Stopping}
-	if absent, _ := c.commands.Obstacle(); c.mode.hasExec() && absent != "" || c.commands.Frozen() {
+	if c.mode.hasExec() {
+		e.Workload.State, e.Workload.Reason = c.commands.Obstacle()
+	}
+	if c.commands.Frozen() {
 		e.Workload = candidate.Status{State: candidate.StateNoCommand, Reason: "no command"}
 	}
 	if c.permits != nil && c.permits.Obstacle(c.now) != "" {

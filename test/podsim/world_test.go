@@ -87,7 +87,7 @@ func newWorld(ctx context.Context, seed uint64, onlyMode string, onlyTheme theme
 		}
 	}
 	w.theme = cmp.Or(onlyTheme, w.drawTheme())
-	w.faults, w.unkillable = w.faultsOfTheme(), w.chance(25) || w.theme == frozenGuards
+	w.faults, w.unkillable = w.faultsOfTheme(), w.chance(25) || w.theme == frozenGuards || w.theme == hangs
 	if w.mode == restarts {
 		w.grace = 15 * s
 	}

@@ -60,6 +60,7 @@ func (a Reply) Interval() time.Duration {
 type Start struct {
 	Number uint64
 	Term   string
+	Killed bool // its processes have got SIGKILL
 }
 
 // Leadership reports whether the command may run.
@@ -67,7 +68,8 @@ type Leadership interface { //nolint:interfacebloat // one method for each messa
 	// Follow calls report at intervals and after each change until ctx ends. It returns an error if
 	// there can be no more replies.
 	Follow(ctx context.Context, report func(Reply)) error
-	// Begin makes each request from now on ask for a permit for this start, the first one at once.
+	// Begin makes each request from now on ask for a permit for this start, the first one at once. The
+	// guard calls it again when it has sent SIGKILL.
 	Begin(start Start)
 	// Contact returns how the keeper of that start reaches the candidate.
 	Contact() Contact

@@ -35,7 +35,7 @@ func (s *Sidecar) askOldSidecar(ctx context.Context, start Start) (sidecarclient
 			return sidecarclient.Leadership{}, s.controlError(err)
 		}
 		s.swapLifeline(line).close()
-		if s.start.get() != start { // Ended has come first
+		if s.start.get().Number != start.Number { // Ended has come first
 			line.close()
 		}
 	}

@@ -136,6 +136,7 @@ func (s *Sidecar) connectOnce(ctx context.Context, connected func()) error {
 	client := s.at(s.control)
 	s.disconnect = cancel
 	s.mu.Unlock()
+	client.Start = s.start.get().Number
 	return client.KeepOpen(ctx, "/v1/command?heartbeat=true", requestTimeout, connected)
 }
 
@@ -250,6 +251,7 @@ func (s *Sidecar) askPermit(ctx context.Context, start Start) (sidecarclient.Lea
 	defer cancel()
 	client := s.at(s.Control())
 	client.Start = start.Number
+	client.Killed = start.Killed
 	l, err := client.Permit(ctx)
 	return l, s.controlError(err)
 }

@@ -45,6 +45,7 @@ type permit struct {
 
 	until   time.Duration // the command is dead by then, unless it asks again
 	stopped bool
+	hungAt  time.Duration // from then on, its processes have outlived SIGKILL for too long; 0 before SIGKILL
 
 	// term is the active term in the last reply for this start. termBefore is the term of the previous
 	// start. The first reply for this start clears termBefore.
@@ -71,6 +72,13 @@ func (c *Commands) Grant(now time.Duration, s Start) bool {
 		p.until = now + SilenceLimit(c.TTL)
 	}
 	return p != nil
+}
+
+// Killed records that the processes of a granted start have got SIGKILL.
+func (c *Commands) Killed(now time.Duration, s Start) {
+	if p := c.permitOf(now, s); p != nil && p.Number == s.Number && p.hungAt == 0 {
+		p.hungAt = now + SilenceLimit(c.TTL) // a large app is slow to die, and may then restart within its term
+	}
 }
 
 // Replied records the active term in a reply for this start. activeTerm is empty if the candidate
@@ -172,6 +180,11 @@ func (c *Commands) permitted(now time.Duration) bool {
 
 // Live reports whether a command may act.
 func (c *Commands) Live(now time.Duration) bool { return c.permitted(now) || len(c.lifelines) > 0 }
+
+// Hung reports whether a command keeps outliving SIGKILL. No other one starts before it has ended.
+func (c *Commands) Hung(now time.Duration) bool {
+	return slices.ContainsFunc(c.permits, func(p permit) bool { return p.acts(now) && p.hungAt != 0 && now >= p.hungAt })
+}
 
 // Present reports whether a podlease exec is connected, or has a permit.
 func (c *Commands) Present(now time.Duration) bool { return len(c.connections) > 0 || c.permitted(now) }

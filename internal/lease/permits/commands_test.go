@@ -24,6 +24,22 @@ func TestAPermitLastsATTLAndAtLeastThreeSeconds(t *testing.T) {
 	}
 }
 
+func TestACommandIsHungATTLAfterSIGKILL(t *testing.T) {
+	c := permits.Commands{TTL: 10 * s}
+	for _, at := range []time.Duration{s, 9 * s} {
+		c.Grant(at, first)
+		c.Killed(at, first)
+	}
+	if c.Hung(11*s-1) || !c.Hung(11*s) {
+		t.Error("the time does not count from the first report of SIGKILL")
+	}
+	c.Grant(12*s, second)
+	c.Killed(12*s, first)
+	if c.Grant(20*s, second); c.Hung(25 * s) {
+		t.Error("a late report for an earlier start counts for the next one")
+	}
+}
+
 func TestALateMessageChangesNothing(t *testing.T) {
 	c := permits.Commands{TTL: 10 * s}
 	c.Connect("a")

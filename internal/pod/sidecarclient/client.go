@@ -50,7 +50,7 @@ type Client struct {
 	Start uint64
 	// Hook says that the sidecar's own container sends the requests, as in preStop (HookHeader).
 	Hook bool
-	// Cause and Killed say how the command of Start has ended (CauseHeader, KilledHeader).
+	// Cause and Killed say how the command of Start ends (CauseHeader, KilledHeader).
 	Cause  cause.Cause
 	Killed bool
 }
@@ -217,6 +217,8 @@ func (c Client) send(ctx context.Context, method, path string, want ...int) (*ht
 	}
 	if c.Cause != "" {
 		request.Header.Set(CauseHeader, string(c.Cause))
+	}
+	if c.Cause != "" || c.Killed {
 		request.Header.Set(KilledHeader, strconv.FormatBool(c.Killed))
 	}
 	if c.Hook {

@@ -10,7 +10,7 @@ import (
 )
 
 // The guard sends these to the sidecar when its command has ended: why, and "true" if it has got
-// SIGKILL.
+// SIGKILL. A request for a permit has the second one after SIGKILL.
 const (
 	CauseHeader  = "Podlease-Cause"
 	KilledHeader = "Podlease-Killed"

@@ -85,6 +85,9 @@ func (v *verbs) Grant(s permits.Start) bool {
 	return !v.full
 }
 
+// Killed implements httpapi.Commands.
+func (*verbs) Killed(permits.Start) {}
+
 // Confirm implements httpapi.Commands.
 func (v *verbs) Confirm(s permits.Start) { v.calls = append(v.calls, fmt.Sprint("confirm ", s)) }
 

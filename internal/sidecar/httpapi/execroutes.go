@@ -16,6 +16,11 @@ import (
 
 // connect keeps the request of a podlease exec open for as long as that program runs.
 func connect(w http.ResponseWriter, r *http.Request, commands Commands) {
+	// A new sidecar could otherwise win a term before it hears of the command of an earlier one.
+	if start := startOf(r); start.Number != 0 {
+		commands.Grant(start)
+	}
+
 	id := r.Header.Get(sidecarclient.CommandHeader)
 	disconnect, ok := commands.Connect(id)
 	if !ok {
@@ -48,6 +53,9 @@ func (c *Control) commandRuns(w http.ResponseWriter, r *http.Request, commands C
 		commands.Confirm(start)
 		c.answer(w, nil)
 	case c.grant(commands, start):
+		if r.Header.Get(sidecarclient.KilledHeader) == "true" {
+			commands.Killed(start)
+		}
 		c.answerPermit(w, r, commands)
 	default:
 		tooManyCommands(w)

@@ -45,6 +45,8 @@ type Commands interface { //nolint:interfacebloat // all that podlease exec repo
 	Alive(id string)
 	// Grant records that a command lives or is about to start. It returns false if too many do.
 	Grant(start permits.Start) bool
+	// Killed records that the processes of a granted start have got SIGKILL.
+	Killed(start permits.Start)
 	// Replied gets the reply to each Grant.
 	Replied(start permits.Start, l election.Leadership)
 	// Failed records that a command has exited with an error.

@@ -100,6 +100,11 @@ func (c *Command) Grant(s permits.Start) bool {
 	return c.locked(func(now time.Duration) bool { return c.commands.Grant(now, s) })
 }
 
+// Killed records that the processes of a granted start have got SIGKILL.
+func (c *Command) Killed(s permits.Start) {
+	c.change(func(now time.Duration) { c.commands.Killed(now, s) })
+}
+
 // Replied gets the reply to each Grant, and reports a command that starts twice in one term.
 func (c *Command) Replied(s permits.Start, l election.Leadership) {
 	var term string
@@ -178,6 +183,9 @@ func (c *Command) OthersRun(id string) bool {
 
 // Obstacle implements election.Workload.
 func (c *Command) Obstacle() (state election.State, why string) {
+	if c.locked(c.commands.Hung) { // the candidate adds to this reason that a process still lives
+		return election.StateSteppingDown, "stepping down"
+	}
 	if c.locked(c.commands.Present) {
 		return "", ""
 	}
