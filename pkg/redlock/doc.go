@@ -28,4 +28,15 @@
 // Each node has one vote. A vote is valid for a TTL less one hundredth, from the moment its request
 // was sent. The lease is held while a quorum of votes is valid for longer than the stop budget.
 // docs/architecture.md has the rules.
+//
+// # Speed
+//
+// Other rules only save time and requests, so a mistake in them cannot give a lock two holders:
+//
+//   - After split votes, candidates wait for a random time, and then ask one node first, which picks
+//     the winner (contending.go).
+//   - A release notice wakes a few standbys at once, and the others later (watching.go).
+//   - The callers of one Locker pass a lock among themselves for a short time (queue.go).
+//   - Waking a thread takes longer than handling a request. So the caller writes its requests itself,
+//     and only the deciding reply wakes it (driver.go).
 package redlock

@@ -66,8 +66,8 @@ type Keys struct {
 // A hand-over is faster if few standbys react to the release notice at once. So each standby
 // listens on one of several channels, and each channel has half as many listeners as the one
 // before. A node publishes the notice on the last channel first, and stops when EnoughReceivers
-// standbys have received it. One would not be enough, because some may be frozen or cut off. Each
-// notice says how many standbys received it earlier, because those contend first.
+// standbys have received it. More would split the votes. One would not be enough, because some may be
+// frozen or cut off. Each notice says how many standbys received it earlier, because those contend first.
 const (
 	NoticeChannels  = 8
 	EnoughReceivers = 16

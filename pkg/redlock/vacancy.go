@@ -9,6 +9,15 @@ import (
 // vacancy is the time in which a standby that contends late leaves an available lock to the others.
 // No notice says that one of them has acquired the lease, so the standby probes the nodes. It then
 // knows the new holder, and begins its delay again when that term ends.
+//
+// A rank is only a delay, so a lower one can win in these cases:
+//
+//   - The free time between short terms exceeds a TTL: see vacancyDelay.
+//   - It misses a short term and its notices: they are lost, or EnoughReceivers other standbys get them
+//     first.
+//   - The higher rank rests after a step-down, which takes at least 5 s in a sidecar. With a TTL below
+//     10 s, even the lowest rank waits for less than that.
+//   - The higher rank is late by more than the difference between their delays.
 type vacancy struct {
 	open  bool
 	since time.Duration // a probe that finds no key must not restart the delay
@@ -52,7 +61,8 @@ func (s *standby) endVacancy(now time.Duration) {
 
 // vacancyDelay returns how long a vacancy lasts before this standby contends. Free time beyond a TTL
 // comes off the delay of its priority. Otherwise a higher rank that keeps crashing, and returns within
-// that delay, would keep it from the lock forever (rule 15).
+// that delay, would keep it from the lock forever (rule 15). That does not help if each term outlasts a
+// TTL, as after SIGKILL of podlease exec.
 //
 // A limit and yielding keep their whole delay: they mark a candidate that is worse than a further wait.
 func (m *lockStateMachine) vacancyDelay() time.Duration {

@@ -1,4 +1,8 @@
 // Package app connects the parts of the controller, and runs them.
+//
+// Every replica serves the webhooks, and marks the Pods of dead machines. The replicas elect a leader,
+// which does the other jobs (terms.go). A new leader knows only what the cluster stores, so its waits
+// begin again.
 package app
 
 import (

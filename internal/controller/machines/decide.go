@@ -60,7 +60,8 @@ const (
 // are Services of its namespace. More services and fewer others never lead to more marks.
 //
 // A machine that is cut off from the API server cannot publish its role. So only the label of
-// another Pod, on a machine that is alive, shows that this Pod is not the holder.
+// another Pod, on a machine that is alive, shows that this Pod is not the holder. If the controller's
+// leader dies with a holder, that Pod's mark waits until the next leader has cleared its label.
 func decide(pod candidate, others []candidate, services []corev1.Service) verdict {
 	switch {
 	case !pod.suspect():

@@ -128,7 +128,7 @@ func (c *cluster) strikeTwice() (story []string) {
 	return story
 }
 
-// The rules of docs/internals/controller.md#interrupted-trials, while two machines fail and return:
+// The rules of docs/reference/controller.md#interrupted-trials, while two machines fail and return:
 //
 //  1. A good release never fails, and its rollout completes.
 //  2. A fault costs at most one repeat.

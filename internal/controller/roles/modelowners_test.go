@@ -91,7 +91,7 @@ func (c *cluster) keepsWorking(revision int) bool {
 // ownedPodServes reports whether the holder is a Ready Pod of the workload, so that each Service reaches it.
 func (c *cluster) ownedPodServes() bool { return slices.Contains(c.that(c.available), c.holder) }
 
-// The rules of docs/internals/controller.md#stray-pods.
+// The rules of docs/reference/controller.md#stray-pods.
 func TestAGoodReleaseReplacesStrayPods(t *testing.T) {
 	t.Parallel()
 	var ran, arrived, crashed, keptOut int

@@ -51,7 +51,8 @@ func (t term) follows(other, lastCleared term) bool {
 }
 
 // stale returns the Pods that have the active role but cannot be active: finished Pods, and Pods
-// whose term another term has followed.
+// whose term another term has followed. A sidecar on a failed machine cannot remove its label, so a
+// Service would keep selecting its Pod.
 func stale(pods []*corev1.Pod, roleLabel string, lastCleared term) []*corev1.Pod {
 	var active, out []*corev1.Pod
 	var terms []term

@@ -4,7 +4,7 @@ import "github.com/podlease/podlease/internal/pod/annotations"
 
 // This file has the states of a trial. Each plan derives the state of the newest revision from its
 // Pods (trial.go), and stores the result in the reasons of their conditions (gates.go).
-// docs/internals/controller.md has the table of all reasons.
+// docs/reference/controller.md has the table of all reasons.
 
 // revisionState says how far the newest revision of a workload has come in its trial.
 type revisionState int

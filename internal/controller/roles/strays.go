@@ -13,7 +13,8 @@ import (
 )
 
 // This file moves the role away from stray Pods (see podview.Strays). No rollout replaces them, so
-// they would keep an old version at work for ever.
+// they would keep an old version at work for ever. A stray Pod never counts as another workload, or as
+// the newest revision. Otherwise a release would get no trial.
 
 const (
 	// strayTooLong outlasts the time in which Kubernetes orphans or adopts the Pods of a workload one

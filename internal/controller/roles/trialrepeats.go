@@ -55,7 +55,7 @@ type trialRecord struct {
 	// RepeatAt is when this Pod gets the revision's second trial.
 	RepeatAt time.Time `json:"repeatAt,omitzero"`
 	// Repeated names the revision whose second trial has begun. All Pods of the workload get it, so that it
-	// outlasts the Pod on trial.
+	// outlasts the Pod on trial. A Pod that replaces the failed one therefore gets only one trial.
 	Repeated string `json:"repeated,omitempty"`
 }
 

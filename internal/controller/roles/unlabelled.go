@@ -9,7 +9,13 @@ import (
 
 // This file finds an old holder that cannot write its label, as after its ServiceAccount was replaced.
 // The new Pods of a rollout can write, and name it in podlease.io/waited-for. That annotation lags
-// behind the lease, so it only says which Pod to ask, and never how a trial has ended.
+// behind the lease, so it only says which Pod to ask, and never how a trial has ended. So if
+// the trial is interrupted, and the unlabelled Pod gets the role back, the rollout waits until the user
+// restarts it.
+//
+// A drained holder lacks the label too, and must keep its lease. So a sidecar follows such a request only
+// while it is active. Outside a rollout, a wrong label moves no role, because a slow API server must not
+// restart apps.
 
 // unlabelledTooLong outlasts the time in which a standby still names the former holder.
 const unlabelledTooLong = 15 * time.Second

@@ -128,7 +128,8 @@ func (o *ProbeOptions) Complete(f *settings.Flags, arguments []string) (err erro
 	return nil
 }
 
-// Run probes the command that runs under podlease exec in this Pod, if there is one.
+// Run probes the command that runs under podlease exec in this Pod, if there is one. Otherwise it
+// succeeds, so that the kubelet kills neither a standby nor a command that is finishing.
 func (o *ProbeOptions) Run(ctx context.Context, p Process) error {
 	if o.roleFrom != "" {
 		return o.runBesideSidecar(ctx, p)

@@ -15,4 +15,5 @@
 //	the keeper is frozen   the guard continues it, and sends SIGKILL to the command by itself
 //	the keeper dies        the guard adopts the command's processes, and kills them at once
 //	both get no CPU time   under a CPU limit, the guard's fuse makes the kernel send SIGKILL
+//	both are frozen        the same; without a CPU limit, there is no fuse
 package keeper

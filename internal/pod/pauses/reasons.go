@@ -37,7 +37,7 @@ func ReasonsOf(pod map[string]string) Reasons {
 }
 
 // borrows reports whether the controller uses podlease.io/paused to pause an old sidecar in a
-// conflict.
+// conflict. If a user overwrites that value, the Pod contends until the controller sets it again.
 func (r Reasons) borrows() bool { return r.Conflict != "" && r.oldSidecar }
 
 // OwnKey returns the annotation that has [Reasons.Own].

@@ -97,7 +97,8 @@ func (n *Node) refuseDuringBacklog(s *session) (refused []unsent) {
 
 // followsLateRequests reports whether m is the first release of a lease in this backlog (rule 12). Its
 // process may exit before the backlog ends. The server would then run only the late renewal, and the
-// standbys would wait for a whole TTL. It needs n.mu.
+// standbys would wait for a whole TTL. This helps only behind a single late request: after that exit,
+// Redis runs only two more requests of the connection. It needs n.mu.
 func (n *Node) followsLateRequests(s *session, m *message) bool {
 	req := &m.call.req
 	endsLease := req.Op == redlock.OpRelease && req.Notice != ""

@@ -7,7 +7,11 @@
 // the node already knows that the connection is lost.
 //
 // go-redis logs in, prepares each connection and runs the subscriptions. It never sees a request of
-// the lock, so it cannot repeat one or send it to another server.
+// the lock, so it cannot repeat one or send it to another server. It would also need a goroutine for
+// each request, and would not keep their order.
+//
+// A request for a vote is a script, not a SET. In one step, it reads the node's time, rejects a late
+// request, and increments the fencing counter.
 package redisnode
 
 import (

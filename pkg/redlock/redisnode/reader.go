@@ -77,6 +77,10 @@ func (n *Node) handleReplies(s *session, r *bufio.Reader) error {
 
 // onReadDeadline moves the read deadline while a message still has time for its reply. Otherwise it
 // begins a backlog, or closes the connection. It reports whether the connection stays.
+//
+// A missing reply costs a vote, and without a backlog also the connection. On a busy machine, that could
+// repeat until the lease ends. So the timeout counts from the write, and a reply that has arrived counts
+// even if this process was stopped beyond the timeout.
 func (n *Node) onReadDeadline(s *session) bool {
 	var failed []message
 	n.mu.Lock()
