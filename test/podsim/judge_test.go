@@ -165,6 +165,15 @@ func (p *pod) judgeStart() {
 	}
 }
 
+// judgeNewTerm checks that no term begins beside a process of an earlier one, unless a fault hides it.
+func (p *pod) judgeNewTerm() {
+	active := p.sidecar.stateMachine.Phase() == candidate.Active
+	blocksGuard := func(c *command) bool { return c.lives() && c.keeper.guard.lives() }
+	if active && slices.ContainsFunc(p.commands, blocksGuard) && p.undisturbed(p.now) {
+		p.fail("%s is active beside an old process, so its command does not start", p.name)
+	}
+}
+
 // works reports whether the Pod's app does its work, and clients reach it.
 func (p *pod) works() bool {
 	runs := slices.ContainsFunc(p.commands, func(c *command) bool { return c.main && c.acts() })

@@ -47,6 +47,7 @@ func (c *sidecar) attempt() {
 		l.last = c.lease
 		c.extend()
 		c.step(candidate.Event{Kind: candidate.Acquired, Token: uint64(l.terms)})
+		c.judgeNewTerm()
 	}
 }
 

@@ -56,7 +56,7 @@ func mutants() []mutant {
 			edit("internal/sidecar/podstatus/deletion.go", `retries.failed(state{}, err)`, `return deletion{}, err`)},
 
 		// The sidecar's side of the command.
-		{"a process that outlives SIGKILL counts as the app", noStart, in(worker, hangs),
+		{"a process that outlives SIGKILL counts as the app", noStart, in(worker, orphans),
 			edit(commandsFile, `p.hungAt != 0 && now >= p.hungAt`, `false`)},
 		{"a closed connection confirms the stop", overlap, in(worker, connections),
 			edit(commandsFile,

@@ -16,7 +16,8 @@ const (
 	connections   theme = "connections"
 	hiccups       theme = "hiccups" // only step-downs, and single requests that fail or are late
 	crashes       theme = "crashes"
-	hangs         theme = "hangs" // processes outlive SIGKILL
+	hangs         theme = "hangs"   // processes outlive SIGKILL
+	orphans       theme = "orphans" // they do so after their command has exited
 )
 
 func (w *world) drawTheme() theme {
@@ -24,7 +25,7 @@ func (w *world) drawTheme() theme {
 		return pick(w, mixed, mixed, connections, crashes)
 	}
 	return pick(w, mixed, mixed, mixed, mixed, mixed, mixed, stalls, frozenGuards, frozenKeepers,
-		deletions, starts, connections, hiccups, hangs)
+		deletions, starts, connections, hiccups, hangs, orphans)
 }
 
 // faultsOfTheme includes resume, or a pause would end the scene early. Without it, each rest after a
@@ -37,9 +38,8 @@ func (w *world) faultsOfTheme() []fault {
 		hiccups:       {"step down", "a hiccup", "a hiccup at a step-down"},
 		crashes:       {"step down", "the sidecar crashes", "a process is killed"},
 		starts:        {"a trap in the next holder"},
-		hangs: {
-			"step down", "drain", "an operator ends the wait for a hung process", "the sidecar crashes", "the command exits",
-		},
+		hangs:         {"step down", "drain", "an operator ends the wait for a hung process", "the sidecar crashes"},
+		orphans:       {"the command exits"},
 		connections: {
 			"step down", "connections are closed", "connections are refused", "the role moves to and fro",
 		},

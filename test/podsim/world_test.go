@@ -87,7 +87,8 @@ func newWorld(ctx context.Context, seed uint64, onlyMode string, onlyTheme theme
 		}
 	}
 	w.theme = cmp.Or(onlyTheme, w.drawTheme())
-	w.faults, w.unkillable = w.faultsOfTheme(), w.chance(25) || w.theme == frozenGuards || w.theme == hangs
+	w.faults = w.faultsOfTheme()
+	w.unkillable = w.chance(25) || slices.Contains([]theme{frozenGuards, hangs, orphans}, w.theme)
 	if w.mode == restarts {
 		w.grace = 15 * s
 	}

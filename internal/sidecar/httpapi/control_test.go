@@ -227,6 +227,17 @@ func TestTheCandidateLearnsOfAPermitBeforeItRepliesAndOfAStopBeforeItReleases(t 
 	}
 }
 
+// The first request for a permit may come after a new sidecar has won a term.
+func TestAConnectionNamesACommandThatLives(t *testing.T) {
+	h, v := newControl()
+	v.full = true // so that the request ends
+	request(h, http.MethodPost, "/v1/command",
+		header(sidecarclient.CommandHeader, "one"), header(sidecarclient.StartHeader, "7"))
+	if got := fmt.Sprint(v.calls); got != "[grant {one 7}]" {
+		t.Errorf("got the calls %s, want a grant", got)
+	}
+}
+
 func TestHandOverDoesNotEndEarlyWhileAnotherCommandMayRun(t *testing.T) {
 	for id, want := range map[string]struct {
 		stopped int
