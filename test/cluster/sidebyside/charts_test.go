@@ -27,6 +27,8 @@ type chart struct {
 	valuesKey string
 	// claim is the access mode of the chart's claim, if it has one.
 	claim string
+	// values are set on both sides.
+	values string
 	// podleaseValues give the side with podlease a mode from the start. Otherwise, adopt adds it.
 	podleaseValues string
 	// user returns a new client, and a check that the program has kept its data, or nil. A

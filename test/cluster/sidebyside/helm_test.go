@@ -45,6 +45,9 @@ func install(s *side, c chart) *helmRelease {
 	}
 	r.set("podAnnotations: {podlease.io/forward-cpu: 60m}") // so that a node with two cores has room for all Pods
 	r.set("journal: %s", r.journal.Dir)
+	if c.values != "" {
+		r.set("%s", c.values)
+	}
 	if s.withPodlease && c.podleaseValues != "" {
 		r.set("%s", c.podleaseValues)
 	}

@@ -31,13 +31,27 @@ func brokenRelease(patch string) func(*side) {
 	}
 }
 
-// badConfig releases a ConfigMap that nginx refuses, and then follows the advice of podlease. Both
-// sides keep that release until the outage with podlease is certain.
-func badConfig(s *side) {
+// releaseTypo releases a ConfigMap that nginx refuses, and waits until a container has failed with it.
+func releaseTypo(s *side) {
 	s.release.set(`directives: "return 200 ok"`) // the semicolon is missing
 	s.release.upgrade()
 	s.Eventually(func() string { return restarts(s) }).WithTimeout(timeout).WithPolling(2*poll).
 		ShouldNot(Equal(noRestart), "the release has not run")
+}
+
+// checkedConfig keeps a bad ConfigMap for as long as a second trial would need to stop the work, and
+// then rolls it back.
+func checkedConfig(s *side) {
+	releaseTypo(s)
+	s.wait(90 * time.Second) // the second trial and the update of a mounted file each take about a minute
+	s.release.rollback()
+	s.replaced()
+}
+
+// badConfig releases a bad ConfigMap, and then follows the advice of podlease. Both sides keep that
+// release until the outage with podlease is certain.
+func badConfig(s *side) {
+	releaseTypo(s)
 	if s.withPodlease {
 		oldPodsFailToo(s)
 		advisesToRestore(s)
@@ -84,6 +98,8 @@ func trialOf(d time.Duration, why string) bound {
 
 var readinessProbe = container("readinessProbe: {httpGet: {port: http}, periodSeconds: 2}")
 
+const twoServers = "{replicaCount: 2, podAnnotations: {podlease.io/mode: server}}"
+
 // These rows check that a rollout ends as it does without podlease.
 var _ = add(
 	row{
@@ -112,11 +128,16 @@ var _ = add(
 	row{
 		name: "trial-bad-config", event: "`helm upgrade` with a typo in a mounted ConfigMap, and then `helm rollback`; " +
 			"the control is one replica",
-		chart: &chart{
-			name: "nginx", helm: "helm", podleaseValues: "{replicaCount: 2, podAnnotations: {podlease.io/mode: server}}",
-		},
+		chart:  &chart{name: "nginx", helm: "helm", podleaseValues: twoServers},
 		client: get("/"), nodes: 2, do: badConfig,
 		bound: trialOf(4*time.Minute, "the old Pods start the app with the new file, until the rollback and their back-off"),
+	},
+	row{
+		name: "trial-checked-config", event: "`helm upgrade` with a typo in a mounted ConfigMap that an init container " +
+			"checks with `nginx -t`, and then `helm rollback`; the control is one replica",
+		chart:  &chart{name: "nginx", helm: "helm", values: "checkConfig: true", podleaseValues: twoServers},
+		client: get("/"), nodes: 2, do: checkedConfig,
+		outcome: replacedPods, want: "old Pods replaced: 0",
 	},
 	row{
 		name: "trial-second-container", event: "deletion and rollout of php-fpm behind nginx, whose probes need it",

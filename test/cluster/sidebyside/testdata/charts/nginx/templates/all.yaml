@@ -22,6 +22,13 @@ spec:
       affinity: {{ toJson . }}
       {{- end }}
       volumes: [{name: conf, configMap: {name: nginx}}]
+      {{- if .Values.checkConfig }}
+      initContainers:
+      - name: check-config
+        image: localhost/debian-apps:1
+        command: [nginx, -t, -e, stderr, -c, /conf/nginx.conf]
+        volumeMounts: [{name: conf, mountPath: /conf}]
+      {{- end }}
       containers:
       - name: app
         image: localhost/debian-apps:1
