@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -40,10 +42,9 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Candidate,
 	workload := pods[0].Workload
 	newest := e.NewestRevisions(ctx, pods)
 	failed := idsOf(pods, func(c cluster.Candidate) bool { return c.CommandFailed() && !newest.IsOld(c) })
-	// A failed Pod outlasts a rollback. Another undo would deploy its revision again.
 	if len(failed) == 0 {
 		if !works {
-			e.report(rolloutHangs, redischeck.Warning, "undo nothing more; "+podview.RestoreAdvice,
+			e.report(rolloutHangs, redischeck.Warning, adviceAfterReplacement(pods, newest),
 				"no Pod of %s works yet, although another revision has replaced the failed one of %s",
 				workload, some(idsOf(pods, cluster.Candidate.CommandFailed)))
 		}
@@ -61,6 +62,19 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Candidate,
 	}
 	e.report(rolloutHangs, redischeck.Warning, "read the event CommandFailed, and the app's log in that Pod; "+advice,
 		"the rollout of %s waits, because the command failed in the revision of %s", workload, some(failed))
+}
+
+// adviceAfterReplacement is for a failed Pod that has outlasted its revision. A plain undo would deploy
+// that revision again. The newest one is a rollback if its Pods have worked before.
+func adviceAfterReplacement(pods []cluster.Candidate, newest cluster.Revisions) string {
+	showsRollback := func(c cluster.Candidate) bool {
+		return !newest.IsOld(c) && c.Status.Phase == corev1.PodRunning && podview.Trusted(c.Pod)
+	}
+	if slices.ContainsFunc(pods, showsRollback) {
+		return "undo nothing more; " + podview.RestoreAdvice
+	}
+	return "read the events and logs of the newest Pods; if their revision is broken too, correct it, or " +
+		podview.RollbackAdvice
 }
 
 // idsOf names the Pods for which keep is true.
