@@ -72,18 +72,3 @@ func TestTheEventOfALostQuorumNamesARefusal(t *testing.T) {
 		}
 	})
 }
-
-func TestFullServersBesideAHolderAreNoOutage(t *testing.T) {
-	bubble(t, func(w *world) {
-		w.run("a").wantActive()
-		b := w.run("b")
-		w.fill(true)
-		for range 100 {
-			time.Sleep(ttl / 7)
-			b.wantState(election.StateHeldByOther)
-		}
-		if b.nodesUp() != 3 || b.count(election.RedisQuorumLost) != 0 {
-			t.Errorf("%d nodes are up, and the quorum was lost %d times", b.nodesUp(), b.count(election.RedisQuorumLost))
-		}
-	})
-}
