@@ -110,10 +110,13 @@ type managedFields struct {
 		Annotations map[string]struct{} `json:"f:annotations"`
 	} `json:"f:metadata"`
 	Spec struct {
-		Containers map[string]struct {
-			Name *struct{} `json:"f:name"`
-		} `json:"f:containers"`
+		Containers map[string]containerFields `json:"f:containers"`
 	} `json:"f:spec"`
+}
+
+// containerFields says which fields of a container belong to one manager.
+type containerFields struct {
+	Name *struct{} `json:"f:name"`
 }
 
 // managedFieldsOf returns the zero value for fields of another shape.
