@@ -14,30 +14,50 @@ import (
 // With a low ndots, the resolver first asks the DNS outside the cluster for such a name. If that DNS
 // is silent, it uses up the time of each dial. So the node adds the domain itself.
 
-// resolvConf is a variable only for tests.
-var resolvConf = "/etc/resolv.conf"
+// These are variables only for tests.
+var resolvConf, hostsFile = "/etc/resolv.conf", "/etc/hosts"
 
-// maxResolvConf is far more than a search list needs. Kubernetes allows 2048 characters.
-const maxResolvConf = 64 << 10
+// maxResolverFile is far more than a Pod's files need. Kubernetes allows a search list of 2048 characters.
+const maxResolverFile = 64 << 10
 
 // fullServiceName returns host with the cluster's domain and a final dot. It returns "" if host does
-// not end in .svc, or if the process does not run in a cluster.
+// not end in .svc, if the process does not run in a cluster, or if the hosts file has that name.
 func fullServiceName(host string) string {
 	if !strings.HasSuffix(strings.ToLower(host), ".svc") {
 		return ""
 	}
-	file, err := os.Open(resolvConf)
+	domain := clusterDomain(searchList(readResolverFile(resolvConf)))
+	if domain == "" {
+		return ""
+	}
+	// The full name could lead to another server than the alias does, and so to a second holder.
+	if listsHost(readResolverFile(hostsFile), host) {
+		return ""
+	}
+	return host + "." + domain + "."
+}
+
+// readResolverFile returns what it can read. After an error, the resolver's own search remains.
+func readResolverFile(path string) string {
+	file, err := os.Open(path) //nolint:gosec // one of the two paths above
 	if err != nil {
 		return ""
 	}
 	defer func() { _ = file.Close() }()
-	conf, _ := io.ReadAll(io.LimitReader(file, maxResolvConf)) // after an error, the resolver's own search remains
+	content, _ := io.ReadAll(io.LimitReader(file, maxResolverFile))
+	return string(content)
+}
 
-	domain := clusterDomain(searchList(string(conf)))
-	if domain == "" {
-		return ""
+// listsHost reports whether a hosts file has the name, see hosts(5).
+func listsHost(hosts, host string) bool {
+	isHost := func(word string) bool { return strings.EqualFold(strings.TrimSuffix(word, "."), host) }
+	for line := range strings.Lines(hosts) {
+		entry, _, _ := strings.Cut(line, "#")
+		if slices.ContainsFunc(strings.Fields(entry), isHost) {
+			return true
+		}
 	}
-	return host + "." + domain + "."
+	return false
 }
 
 // searchList returns the domains in lower case, and without a final dot. The last line with "search" or
