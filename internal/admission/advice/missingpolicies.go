@@ -10,6 +10,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
@@ -65,9 +66,9 @@ type newPolicies struct {
 	policies []*networkingv1.NetworkPolicy
 
 	bySelector map[string]*networkingv1.NetworkPolicy
-	rules      set[newRule]
+	rules      sets.Set[newRule]
 	// names are those of the present policies, and tried counts the names that freeName has tried.
-	names set[string]
+	names sets.Set[string]
 	tried int
 }
 
@@ -79,10 +80,11 @@ type newRule struct {
 // policiesBeside returns an empty collection, whose policies replace none of the present ones.
 func (w Workload) policiesBeside(present []*networkingv1.NetworkPolicy) *newPolicies {
 	n := &newPolicies{
-		workload: w, bySelector: map[string]*networkingv1.NetworkPolicy{}, rules: set[newRule]{}, names: set[string]{},
+		workload: w, bySelector: map[string]*networkingv1.NetworkPolicy{},
+		rules: sets.Set[newRule]{}, names: sets.Set[string]{},
 	}
 	for _, p := range within(w.Namespace, present) {
-		n.names.add(p.Name)
+		n.names.Insert(p.Name)
 	}
 	return n
 }
@@ -92,7 +94,7 @@ func (n *newPolicies) allow(
 	direction networkingv1.PolicyType, pods metav1.LabelSelector, peers []networkingv1.NetworkPolicyPeer, port int32,
 ) {
 	policy := n.policyFor(pods)
-	if !n.rules.add(newRule{ruleID{policy, direction, keyOf(peers...)}, port}) {
+	if !insertNew(n.rules, newRule{ruleID{policy, direction, keyOf(peers...)}, port}) {
 		return
 	}
 	spec := &policy.Spec
@@ -130,7 +132,7 @@ func (n *newPolicies) freeName() string {
 		if n.tried > 1 {
 			name += fmt.Sprint("-", n.tried)
 		}
-		if !n.names[name] {
+		if !n.names.Has(name) {
 			return name
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -31,21 +32,21 @@ func (c Cluster) endpoint(pod *corev1.Pod, role string) Endpoint {
 // needed port with it. These are rules of the Pod for ingress, and rules of its clients for egress.
 func (c Cluster) lostRules(o podplan.Outline, port NeededPort) (lost []rule) {
 	before, after := ownNames(o), injectedNames(o)
-	known := set[ruleID]{}
+	known := sets.Set[ruleID]{}
 	for _, role := range roles {
 		pod := c.endpoint(o.Pod, role)
 		rules := slices.Concat(rulesOf(ingress, c.isolating(pod, ingress)...), c.egressTo(pod))
-		admitted := set[clients]{}
+		admitted := sets.Set[clients]{}
 		for _, r := range rules {
 			if r.covers(port.Number, after) {
-				admitted.addAll(r.clients())
+				admitted.Insert(r.clients()...)
 			}
 		}
 
-		shutOut := func(c clients) bool { return !admitted[c] && !admitted[c.widest()] }
+		shutOut := func(c clients) bool { return !admitted.Has(c) && !admitted.Has(c.widest()) }
 		for _, r := range rules {
 			isLost := r.covers(port.Route.App, before) && slices.ContainsFunc(r.clients(), shutOut)
-			if isLost && known.add(ruleID{r.policy, r.direction, keyOf(r.peers...)}) {
+			if isLost && insertNew(known, ruleID{r.policy, r.direction, keyOf(r.peers...)}) {
 				lost = append(lost, r)
 			}
 		}
@@ -153,7 +154,7 @@ func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.F
 			"no NetworkPolicy allows %s", where)
 	}
 
-	said := set[podplan.Finding]{}
+	said := sets.Set[podplan.Finding]{}
 	for _, r := range c.lostRules(o, port) {
 		if closed && r.direction == ingress {
 			continue
@@ -164,7 +165,7 @@ func (c Cluster) closedPort(o podplan.Outline, port NeededPort) (out []podplan.F
 		}
 		f := podplan.Found(podplan.PolicyOmitsPort, remedy, "the %s rules of NetworkPolicy %s allow the app's port %q, "+
 			"but not %s", r.direction, nameFrom(o.Pod.Namespace, r.policy), route.Name, where)
-		if said.add(f[0]) {
+		if insertNew(said, f[0]) {
 			out = append(out, f...)
 		}
 	}
@@ -181,10 +182,10 @@ func nameFrom(namespace string, o metav1.Object) string {
 
 // EgressPolicies names the policies that limit the egress of an injected Pod, in either role.
 func (w Workload) EgressPolicies(c Cluster) (names []string) {
-	known := set[string]{}
+	known := sets.Set[string]{}
 	for _, role := range roles {
 		for _, p := range c.isolating(c.endpoint(w.Pod, role), egress) {
-			if known.add(p.Name) {
+			if insertNew(known, p.Name) {
 				names = append(names, p.Name)
 			}
 		}

@@ -1,22 +1,17 @@
 package advice
 
-import "encoding/json"
+import (
+	"encoding/json"
 
-// set finds a value without a search. The files of a large cluster have thousands of policies, and a
-// comparison of each with each would take minutes.
-type set[T comparable] map[T]bool
+	"k8s.io/apimachinery/pkg/util/sets"
+)
 
-// add reports whether the value is new.
-func (s set[T]) add(value T) bool {
-	isNew := !s[value]
-	s[value] = true
+// insertNew adds a value, and reports whether it is new. The files of a large cluster have thousands of
+// policies, and a comparison of each with each would take minutes.
+func insertNew[T comparable](s sets.Set[T], value T) bool {
+	isNew := !s.Has(value)
+	s.Insert(value)
 	return isNew
-}
-
-func (s set[T]) addAll(values []T) {
-	for _, value := range values {
-		s[value] = true
-	}
 }
 
 // keyOf returns the same text for equal values of the Kubernetes API. An empty list or map equals nil.
