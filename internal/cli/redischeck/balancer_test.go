@@ -34,9 +34,22 @@ func TestOnlyASecondChangeOfTheRunIDProvesSeveralServers(t *testing.T) {
 
 const redisName = "redis.test"
 
+// useOwnDNS replaces the resolver of this process. Call it before any server or link starts, because each
+// of their dials reads that variable.
+func useOwnDNS(t *testing.T) *dnstest.Server {
+	t.Helper()
+	dns := dnstest.Start(t, "127.0.0.1:0")
+	before := net.DefaultResolver
+	t.Cleanup(func() { net.DefaultResolver = before })
+	net.DefaultResolver = &net.Resolver{
+		PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return dns.Dial(ctx) },
+	}
+	return dns
+}
+
 // behindName gives each server an address of redisName, in a fixed order. The name also has ::1, where
 // nothing listens.
-func behindName(t *testing.T, servers ...*redistest.Server) (address string, links []*link.Link) {
+func behindName(t *testing.T, dns *dnstest.Server, servers ...*redistest.Server) (address string, links []*link.Link) {
 	t.Helper()
 	port := "0"
 	var ips []string
@@ -45,19 +58,13 @@ func behindName(t *testing.T, servers ...*redistest.Server) (address string, lin
 		links = append(links, link.StartAt(t, net.JoinHostPort(ips[i], port), server.Addr()))
 		_, port, _ = net.SplitHostPort(links[i].Addr())
 	}
-	dns := dnstest.Start(t, "127.0.0.1:0")
 	dns.Move(append(ips, "::1")...)
-
-	before := net.DefaultResolver
-	t.Cleanup(func() { net.DefaultResolver = before })
-	net.DefaultResolver = &net.Resolver{
-		PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return dns.Dial(ctx) },
-	}
 	return net.JoinHostPort(redisName, port), links
 }
 
 func TestEachAddressOfANameIsSampled(t *testing.T) {
 	need.Program(t, redistest.Program(), "redis-server")
+	dns := useOwnDNS(t)
 	ca := redistest.NewCA(t)
 	a, b := redistest.Start(t, redistest.WithTLS(ca)), redistest.Start(t, redistest.WithTLS(ca))
 	trust := ca.ClientConfig()
@@ -81,7 +88,7 @@ func TestEachAddressOfANameIsSampled(t *testing.T) {
 		"too many addresses":               {servers: slices.Repeat(servers{a}, balancerSamples+3), want: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			address, links := behindName(t, tc.servers...)
+			address, links := behindName(t, dns, tc.servers...)
 			if tc.secondSilent {
 				links[1].Cut()
 			}
