@@ -170,10 +170,6 @@ test-chart: $(GOTESTSUM) $(HELM_UNITTEST) $(HELM_DOCS) ## Test the Helm chart, i
 test-upgrade: $(GOTESTSUM) ## Check that all names of the releases still work, and run their sidecars beside new ones
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test upgrade
 
-.PHONY: test-upgrade-last
-test-upgrade-last: $(GOTESTSUM) ## The same with only the last release
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test upgrade-last
-
 .PHONY: test-image
 test-image: $(GOTESTSUM) ## Test the program that writes the images
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test image

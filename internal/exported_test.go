@@ -21,7 +21,7 @@ func TestEachExportedNameIsListed(t *testing.T) {
 	listed, exported := regexp.MustCompile(`(?m)^[^#\s].*`).FindAllString(string(text), -1), publicNames(t)
 	for _, name := range exported {
 		if !slices.Contains(listed, name) {
-			t.Errorf("%s is new, and must stay forever: if users need it, add it to internal/exported.txt", name)
+			t.Errorf("%s is new: if users need it, add it to internal/exported.txt", name)
 		}
 	}
 	for _, name := range listed {

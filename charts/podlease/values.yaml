@@ -129,7 +129,7 @@ sidecar:
 
 tool:
   image:
-    # -- Image with the program podlease, for `helm test`. Pods with `podlease.io/on-loss: exec` use it if its source or version differs from that of `sidecar.image` and the controller.
+    # -- Image with the program podlease, for `helm test`.
     repository: ghcr.io/podlease/podlease
     # -- Default: the chart's appVersion.
     tag: ""

@@ -24,7 +24,6 @@ type clusterOptions struct {
 
 func (o *clusterOptions) addFlags(f *settings.Flags) {
 	o.addConnectionFlags(f)
-	o.addDeprecatedFlags(f)
 	f.String(&o.Namespace, "", settings.Flag{
 		Name: "namespace", Short: "n", Usage: "the namespace of the Pods",
 		Default: "the part of NAME before its first slash, else the context's namespace",

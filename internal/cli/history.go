@@ -26,7 +26,7 @@ the list begins with the oldest running sidecar. The command changes nothing.
 You need permission to list Pods, and to get pods/proxy.
 
 Exit codes:
-  0  success, also with older sidecars, which keep no list
+  0  success
   1  no sidecar answers, or another error
   2  wrong settings`
 

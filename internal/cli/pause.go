@@ -26,7 +26,7 @@ takes over until you run podlease resume. With the mode ask, only the task that 
 Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the
 ConfigMap ` + pauses.ConfigMap + `.
 ` + pauseRights + `
-The command gets no confirmation without permission to get pods/proxy, from an old sidecar, or if a
+The command gets no confirmation without permission to get pods/proxy, or if a
 firewall keeps the API server from port 8484 of all sidecars. It then waits for the label standby
 and the grace period, and warns.
 

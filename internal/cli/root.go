@@ -82,7 +82,7 @@ func (t *tool) root() *cobra.Command {
 
 	root.AddCommand(
 		t.adoptCommand(), t.statusCommand(), t.historyCommand(), t.doctorCommand(), t.stepDownCommand(),
-		t.pauseCommand(), t.resumeCommand(), t.execCommand(), t.demoCommand(), t.versionCommand(), t.installCommand(),
+		t.pauseCommand(), t.resumeCommand(), t.execCommand(), t.demoCommand(), t.versionCommand(),
 	)
 
 	root.SetOut(t.Stdout) // before the commands for completion, which keep the output
@@ -126,7 +126,7 @@ func writeOverview(c *cobra.Command) error {
 	if c.HasAvailableSubCommands() {
 		fmt.Fprintf(w, "Usage:\n  %s COMMAND\n\nAvailable Commands:\n", c.CommandPath())
 		for _, command := range c.Commands() {
-			if !command.Hidden && command.Deprecated == "" {
+			if !command.Hidden {
 				fmt.Fprintf(w, "  %s\t%s\n", command.Name(), command.Short)
 			}
 		}

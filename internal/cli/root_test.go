@@ -54,7 +54,6 @@ var wrongCommandLines = map[string]struct {
 	"status, no port": {
 		args: []string{"status", "--redis=127.0.0.1"}, want: []string{"not allowed: host or port is missing; want host:port"},
 	},
-	"install, no path": {args: []string{"install"}, want: []string{"make install"}},
 	"status, two places": {
 		args: []string{"status", "--redis=a:1", "-A", "-n", "shop"},
 		want: []string{"--namespace", `"shop"`, "--all-namespaces"},

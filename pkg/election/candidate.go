@@ -72,11 +72,6 @@ type Config struct {
 	// active. It may be nil.
 	OnDemotion func(time.Duration)
 	Log        logr.Logger
-
-	// Identity replaces the Locker's identity in this candidate's Leadership and events.
-	//
-	// Deprecated: Set redlock.Options.Identity, which other candidates see too.
-	Identity string
 }
 
 // Publisher publishes the role, for example in a Pod's label.
@@ -186,9 +181,6 @@ type Stats struct {
 	Attempts            map[string]uint64 // attempts to acquire, by result
 	Stalls              uint64            // how often the process did not run for a while
 	LastRenew           time.Time         // last renewal of the current lease; zero without a lease
-
-	// Deprecated: Use Stalls.
-	Pauses uint64
 }
 
 // NodeState describes a node and its vote.
@@ -217,7 +209,6 @@ func New(locker *redlock.Locker, cfg Config) (*Candidate, error) {
 		reported: Leadership{Role: Standby}, since: time.Now(), changes: map[Role]uint64{},
 		watch: nodeWatch{opt: locker.Options(), lastLoop: locker.Now(), ineligible: map[string]bool{}},
 	}
-	c.opt.Identity = cmp.Or(cfg.Identity, c.opt.Identity)
 
 	c.stateMachine = candidate.New(candidate.Settings{
 		StopBudget: c.opt.StopBudget, DrainTimeout: cfg.DrainTimeout, Grace: cfg.GracePeriod, PreStop: cfg.PreStop,

@@ -62,7 +62,7 @@ func (m *lockStateMachine) decideHolding(now time.Duration) bool {
 		retryAfter := min(interval, max(m.servers.opt.NodeTimeout, interval/4))
 		r.nextAt = r.began + retryAfter
 		err := fmt.Errorf("renew lock %q: %w: the lease is still valid until its deadline", m.lock, ErrNoQuorum)
-		m.endRenewal(now, ResultNoQuorum, m.withQuorumError(withNodes(err, m.voteErrors()), r.began, "not renewed in time"))
+		m.endRenewal(now, ResultNoQuorum, withNodes(err, m.voteErrors()))
 		return true
 	case !r.running && r.keeping && m.dueElseWake(now, r.nextAt):
 		m.renew(now)

@@ -129,7 +129,7 @@ func (h *serverHistory) matureIn(now, quarantine time.Duration) time.Duration {
 
 func (h *serverHistory) status(name string, now, quarantine time.Duration) NodeStatus {
 	s := NodeStatus{
-		Name: name, Up: h.clock.known && h.lastErr == nil, Unfit: h.ineligible, RunID: h.serverID,
+		Name: name, Up: h.clock.known && h.lastErr == nil, Unfit: h.ineligible,
 		Mature: h.mature(now, quarantine), MatureIn: h.matureIn(now, quarantine),
 		Latency: h.latency, LastReply: -1, Err: h.lastErr, Errors: maps.Clone(h.errors),
 	}

@@ -25,8 +25,4 @@ type NodeStatus struct {
 	Err error
 	// Errors counts failed requests by kind since the start.
 	Errors map[ErrorKind]uint64
-	// RunID is the run_id in the server's last reply.
-	//
-	// Deprecated: Use Mature to see that a server has restarted.
-	RunID string
 }

@@ -24,10 +24,6 @@ type TokenInfo struct {
 	Identity string
 	TTL      time.Duration
 	Nodes    int // number of nodes in the candidate's list
-	// ListHash identifies the candidate's list of nodes. Only the long form of a token has it.
-	//
-	// Deprecated: Compare Nodes.
-	ListHash string
 }
 
 // suffix is the part of a token that does not change between attempts. A token is
@@ -69,8 +65,8 @@ func ParseToken(value string) (TokenInfo, bool) {
 	if err1 != nil || err2 != nil || ttl <= 0 || n <= 0 {
 		return TokenInfo{}, false
 	}
-	hash, identity := cutListHash(f[4])
-	return TokenInfo{Identity: identity, TTL: time.Duration(ttl) * time.Millisecond, Nodes: n, ListHash: hash}, true
+	_, identity := cutListHash(f[4])
+	return TokenInfo{Identity: identity, TTL: time.Duration(ttl) * time.Millisecond, Nodes: n}, true
 }
 
 // ownerName names, for people, the owner of a key with this value.

@@ -23,7 +23,7 @@ func annotationBreaks(ctx context.Context, old, now *version) []string {
 	const anyKey = `^podlease\.io/[a-z-]+$`
 	breaks := lost(constants(old.code(ctx), anyKey), constants(now.code(ctx), anyKey))
 	tried := 0
-	for _, row := range annotationRow.FindAllStringSubmatch(string(old.reference(ctx, "annotations.md")), -1) {
+	for _, row := range annotationRow.FindAllStringSubmatch(string(old.read(ctx, "docs/reference/annotations.md")), -1) {
 		key, known := podsettings.Find(row[1])
 		if !known {
 			breaks = append(breaks, row[1]+" is unknown to the webhook")

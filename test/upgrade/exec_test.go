@@ -24,7 +24,6 @@ func specsOfCommands(old, now *version) {
 		first := mixedPod(ctx, "old-exec", now, old, nodes, journal)
 		Eventually(ctx, journal.Terms).WithTimeout(behaviour.Timeout).Should(HaveLen(1))
 		second := mixedPod(ctx, "new-exec", old, now, nodes, journal)
-		// An old podlease exec sends no heartbeats, but it is not frozen.
 		Consistently(ctx, journal.Terms).WithTimeout(4 * time.Second).Should(HaveLen(1))
 		for i, holder := range []*sidecartest.Sidecar{first, second} {
 			must(first.Post(ctx, "/v1/resume"))
@@ -35,26 +34,7 @@ func specsOfCommands(old, now *version) {
 	}, SpecTimeout(timeout))
 }
 
-// specOfLongStops disturbs a planned stop in Pods that mix both versions. Only today's sidecar
-// is given a grace period, and only it is safe beside a podlease exec that froze before the stop.
-// It is serial because it runs up to 40 sidecars: three such specs at once starve them all on two cores.
-func specOfLongStops(old, now *version) {
-	It("lets no command write after its successor if a fault hits a stop in a mixed Pod", func(ctx SpecContext) {
-		oldExec := longstop.Setup{
-			Name: "old podlease exec", Sidecar: now.program(ctx, "podlease-sidecar"), Exec: old.program(ctx, "podlease-exec"),
-			Flags: []string{longstop.GraceFlag},
-		}
-		oldSidecar := longstop.Setup{
-			Name: "old sidecar", Sidecar: old.program(ctx, "podlease-sidecar"), Exec: now.program(ctx, "podlease-exec"),
-		}
-		longest := longstop.Run(ctx, uint64(GinkgoRandomSeed()),
-			longstop.Pair{Holder: oldExec, Standby: oldSidecar, Short: true},
-			longstop.Pair{Holder: oldSidecar, Standby: oldExec, Short: true, Heard: true})
-		Expect(longest).To(HaveEach(BeNumerically(">", 0)), "no command got SIGTERM")
-	}, Serial, SpecTimeout(timeout))
-}
-
-// specOfGracePeriods does the same with a release whose programs also obey the grace period.
+// specOfGracePeriods disturbs a planned stop in Pods that mix both versions.
 func specOfGracePeriods(old, now *version) {
 	It("lets no command write after its successor if a fault hits a long stop in a mixed Pod", func(ctx SpecContext) {
 		mix := func(name string, ofSidecar, ofExec *version) longstop.Setup {

@@ -17,9 +17,6 @@ import (
 // specOfForwarders runs an old Pod with a forwarder beside a new one.
 func specOfForwarders(old, now *version) {
 	It("forwards connections between Pods of both versions", func(ctx SpecContext) {
-		if !old.tree(ctx).Has("cmd/podlease-forwarder") {
-			Skip("the release has no forwarder")
-		}
 		nodes, port := redistest.URLs(redistest.Cluster(GinkgoTB(), 1)), forwardtest.NewPort(GinkgoTB(), "http")
 		start := func(ctx context.Context, v *version, ip, state string, args ...string) *forwardtest.Pod {
 			w := &forwardtest.Workload{

@@ -36,14 +36,6 @@ func specsOfOneLock(old, now *version) {
 			}
 			repeatRuns(ctx, change.first, change.second)
 		}, SpecTimeout(timeout))
-
-		// An app's image may have its own copy of podlease.
-		It("runs a command after "+change.name+" of only the sidecar", func(ctx SpecContext) {
-			sidecar := change.second.activeSidecar(ctx, redistest.Cluster(GinkgoTB(), 1))
-			token := must(sidecar.Leadership(ctx)).FencingToken
-			Expect(change.first.exec(ctx, "echo $PODLEASE_FENCING_TOKEN", following(sidecar)...)).
-				To(Equal(strconv.FormatUint(token, 10)))
-		}, SpecTimeout(timeout))
 	}
 
 	It("names an old holder", func(ctx SpecContext) {

@@ -37,7 +37,7 @@ var documentedQuery = regexp.MustCompile(`/v1/[a-z/-]+\?[a-z0-9=&]+[a-z0-9]`)
 func (v *version) routes(ctx context.Context, nodes []*redistest.Server) (found []route) {
 	sidecar := v.activeSidecar(ctx, nodes)
 	paths := append(constants(v.codeOf(ctx, "podlease-sidecar"), `^/[a-z0-9/-]*$`),
-		documentedQuery.FindAllString(string(v.reference(ctx, "sidecar.md")), -1)...)
+		documentedQuery.FindAllString(string(v.read(ctx, "docs/reference/sidecar.md")), -1)...)
 	for _, path := range without(paths, nil) {
 		for method, address := range addresses(sidecar) {
 			if must(sidecar.Do(ctx, http.MethodOptions, address, path)).Status == http.StatusMethodNotAllowed {

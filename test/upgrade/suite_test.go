@@ -45,14 +45,11 @@ var comparisons = []struct {
 	{"chart values", chartBreaks},
 }
 
-// withGracePeriods has ee6a250 and all later releases.
-var withGracePeriods = release.All()[3:]
-
 var _ = Describe("The working tree", func() {
 	now := &version{find: release.WorkingTree}
 	for _, r := range release.All() {
 		old := &version{find: r.Checkout}
-		Context("after release "+r.Name, labels(r), func() {
+		Context("after release "+r.Name, func() {
 			for _, c := range comparisons {
 				It("keeps the "+c.kind, func(ctx SpecContext) {
 					expectOnlyKnownBreaks(r, c.kind, c.breaks(ctx, old, now))
@@ -61,26 +58,14 @@ var _ = Describe("The working tree", func() {
 			specsOfOneLock(old, now)
 			specsOfCommands(old, now)
 			specOfForwarders(old, now)
-			if r.Name == "40152bb" { // the last release without grace periods
-				specOfLongStops(old, now)
-			}
-			if slices.Contains(withGracePeriods, r) {
-				specOfGracePeriods(old, now)
-			}
-			if r == release.Last() {
-				specOfTheConfiguration(old, now)
-			}
+			specOfGracePeriods(old, now)
+			specOfTheConfiguration(old, now)
 		})
 	}
-})
-
-// labels marks the specs of the last release, which the gate runs.
-func labels(r release.Release) Labels {
-	if r == release.Last() {
-		return Label("last")
+	for _, r := range release.Formats()[:2] { // the two forms of the token
+		Context("after commit "+r.Name, func() { specsOfOneLock(&version{find: r.Checkout}, now) })
 	}
-	return Label("older")
-}
+})
 
 // expectOnlyKnownBreaks also fails if a known break is repaired, so that it cannot return unnoticed.
 func expectOnlyKnownBreaks(r release.Release, kind string, found []string) {
@@ -95,11 +80,11 @@ func expectOnlyKnownBreaks(r release.Release, kind string, found []string) {
 	})
 	found = prefixed(kind+": ", found)
 	if broken := without(found, known); len(broken) > 0 {
-		Fail(fmt.Sprintf("users of release %s rely on these: restore them, and mark them as deprecated:\n%s",
+		Fail(fmt.Sprintf("users of release %s rely on these: restore them, or list them in testdata and the changelog:\n%s",
 			r.Name, strings.Join(broken, "\n")))
 	}
 	if repaired := without(known, found); len(repaired) > 0 {
-		Fail(fmt.Sprintf("these work again: remove them from %s and from docs/upgrade:\n%s",
+		Fail(fmt.Sprintf("these work again: remove them from %s:\n%s",
 			file, strings.Join(repaired, "\n")))
 	}
 }
@@ -143,14 +128,6 @@ func (v *version) tree(ctx context.Context) release.Tree {
 
 func (v *version) read(ctx context.Context, file string) []byte {
 	return must(os.ReadFile(v.tree(ctx).Path(file)))
-}
-
-// reference returns a page of the reference. Releases up to 40152bb have it directly in docs/.
-func (v *version) reference(ctx context.Context, page string) []byte {
-	if _, err := os.Stat(v.tree(ctx).Path("docs/reference")); err != nil {
-		return v.read(ctx, "docs/"+page)
-	}
-	return v.read(ctx, "docs/reference/"+page)
 }
 
 func (v *version) program(ctx context.Context, name string) sidecartest.Program {

@@ -242,8 +242,3 @@ webhook:
   objectSelector: {{ toJson . }}
   {{- end }}
 {{- end -}}
-
-{{/* Not empty if the controller watches kubelets. With --reuse-values, earlier releases lack the value. */}}
-{{- define "podlease.heartbeats" -}}
-{{- if dig "enabled" true (.Values.heartbeats | default dict) }}true{{ end -}}
-{{- end -}}

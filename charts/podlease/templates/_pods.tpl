@@ -78,11 +78,9 @@ annotations: {linkerd.io/inject: disabled}
 
 {{/*
 The PriorityClass of Pods, or nothing. Arguments: (list . $priorityClassName).
-With --reuse-values, the values of an earlier release have no priorityClass.
 */}}
 {{- define "podlease.priorityClassName" -}}
-{{- $enabled := dig "enabled" true ((index . 0).Values.priorityClass | default dict) -}}
-{{ index . 1 | default (ternary "podlease" "" $enabled) }}
+{{ index . 1 | default (ternary "podlease" "" (index . 0).Values.priorityClass.enabled) }}
 {{- end -}}
 
 {{/*

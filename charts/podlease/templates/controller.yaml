@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- $metricsPort := .Values.controller.metricsPort | default 8080 | int }}
 {{- $healthPort := .Values.controller.healthPort | default 8081 | int }}
 {{- $ports := list (int .Values.webhook.port) $metricsPort $healthPort }}
@@ -80,7 +79,7 @@ spec:
         - --drain={{ .Values.controller.drain }}
         - --log-level={{ .Values.controller.logLevel }}
         - --log-format={{ .Values.controller.logFormat }}
-        {{- if not (include "podlease.heartbeats" .) }}
+        {{- if not .Values.heartbeats.enabled }}
         - --heartbeats=false
         {{- end }}
         {{- range .Values.controller.extraArgs }}

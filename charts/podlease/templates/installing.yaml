@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- /*
 Helm creates the workloads of a parent chart before webhooks and policies. So one hook first makes the API
 server refuse Pods that lack their sidecar, and a second hook of the same name ends that. The refusal is a

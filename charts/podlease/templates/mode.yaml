@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- if include "podlease.sidecarRequired" . }}
 {{- $keep := include "podlease.keep" true | fromYaml }}
 # Refuses a new Pod whose mode no webhook has applied. An older webhook ignores the mode, even if it adds the

@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- if .Values.networkPolicy.enabled }}
 # The chart cannot know the API server's address, so by default the webhook is open to every client. Outgoing
 # connections are not limited, because the controller needs the API server, DNS and the Redis nodes.

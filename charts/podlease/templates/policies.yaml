@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- if .Values.admissionPolicy.enabled }}
 {{- /* A policy that limits a kept ClusterRole is kept too. */}}
 {{- $keep := include "podlease.keep" true | fromYaml }}

@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- /* Without its class, a kept StatefulSet could not replace a Pod. */}}
 {{- $used := not .Values.priorityClassName }}
 {{- $kept := false }}

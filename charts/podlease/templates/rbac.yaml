@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- /* Running sidecars still need their rights after an uninstall. */}}
 {{- $keep := include "podlease.keep" true | fromYaml }}
 {{- $copies := include "podlease.copies" . | fromJsonArray }}
@@ -180,7 +179,7 @@ subjects:
 - kind: ServiceAccount
   name: {{ include "podlease.serviceAccount" . }}
   namespace: {{ .Release.Namespace }}
-{{- if include "podlease.heartbeats" . }}
+{{- if .Values.heartbeats.enabled }}
 ---
 # The heartbeats of kubelets, to take the Pods of a dead machine out of their Services.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- range $name, $q := include "podlease.quorums" . | fromJson }}
 {{- if $q.deploy.enabled }}
 {{- $keep := include "podlease.keep" $q.deploy.keep | fromYaml }}

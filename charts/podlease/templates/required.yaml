@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- if include "podlease.sidecarRequired" . }}
 {{- $keep := include "podlease.keep" true | fromYaml }}
 # Refuses a new Pod that asks for the sidecar and has not got it, as after an uninstall. Without the sidecar,

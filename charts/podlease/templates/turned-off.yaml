@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- /*
 Helm and Argo CD never delete a kept object, even if the values turn it off. So this file replaces each such
 policy by one that matches nothing and is not kept. A later helm upgrade or the uninstall deletes that one.

@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- /* Without this annotation, AKS edits the selectors, and server-side apply then reports a conflict. */}}
 {{- $annotations := include "podlease.merged" (list (dict "admissions.enforcer/disabled" "true") .Values.webhook.annotations) | fromYaml }}
 # The controller writes the certificate authority (caBundle), unless the value webhook.certificate.caBundle

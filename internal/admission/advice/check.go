@@ -44,7 +44,7 @@ func CheckOffline(w Workload, c Cluster, audience Audience) Result {
 			CrossNamespaceLocks: true, Quarantine: new(24 * time.Hour),
 			Quorums: []string{podsettings.QuorumOf(w.Template.Annotations)},
 		}),
-		KubernetesMinor: c.Minor, Image: "sidecar", ToolImage: "tool", Quorums: map[string]injection.QuorumSettings{},
+		KubernetesMinor: c.Minor, Image: "sidecar", Quorums: map[string]injection.QuorumSettings{},
 	}
 	settings.RoleLabel = c.RoleLabel
 	settings.RestartAllContainers = true

@@ -10,14 +10,10 @@ import (
 
 // wantedContainers returns the init containers that the Pod needs, in the order of their start.
 func (i *injector) wantedContainers() []corev1.Container {
-	var wanted []corev1.Container
-	if i.Exec && !i.sidecarInstalls() {
-		wanted = append(wanted, i.installerContainer())
-	}
 	if i.Forwards() {
-		return append(wanted, i.forwarder(), withForwarder(i.sidecar(), i.Leaving))
+		return []corev1.Container{i.forwarder(), withForwarder(i.sidecar(), i.Leaving)}
 	}
-	return append(wanted, i.sidecar())
+	return []corev1.Container{i.sidecar()}
 }
 
 // addContainers puts podlease's containers after all other init containers. The sidecar then starts

@@ -27,8 +27,7 @@ func (i *injector) lifecycle() *corev1.Lifecycle {
 	}}
 }
 
-// endEnv tells the sidecar and its hook how the kubelet ends the Pod. The sidecar of an older,
-// pinned image ignores the variables, but would refuse the flags.
+// endEnv tells the sidecar and its hook how the kubelet ends the Pod.
 func (i *injector) endEnv() (env []corev1.EnvVar) {
 	if i.Grace > 0 {
 		env = append(env, corev1.EnvVar{Name: variables.GracePeriod, Value: fmt.Sprintf("%ds", i.Grace/time.Second)})

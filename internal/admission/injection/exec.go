@@ -11,24 +11,9 @@ import (
 	"github.com/podlease/podlease/internal/pod/variables"
 )
 
-// With on-loss: exec, the sidecar or an init container copies the program podlease-exec into a
-// volume, and the app's command runs under it. The app's image stays unchanged. An image volume would
-// need a Kubernetes version later than 1.30.
-const installer = "/podlease-exec"
-
-func (i *injector) installerContainer() corev1.Container {
-	return corev1.Container{
-		Name:                     podview.InstallerName,
-		Image:                    i.settings.ToolImage,
-		ImagePullPolicy:          i.pullPolicy(),
-		Command:                  []string{installer, "install", podview.ToolPath},
-		Resources:                i.resources(),
-		VolumeMounts:             []corev1.VolumeMount{{Name: toolVolume, MountPath: podview.ToolDir}},
-		SecurityContext:          i.securityContext(),
-		TerminationMessagePath:   corev1.TerminationMessagePathDefault,
-		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
-	}
-}
+// With on-loss: exec, the sidecar copies the program podlease-exec into a volume, and the app's command
+// runs under it. The app's image stays unchanged. An image volume would need a Kubernetes version later
+// than 1.30.
 
 // wrapCommand makes the app's command run only while the Pod is active. It keeps Command and Args
 // apart, so that $(VARIABLE) still works in both.

@@ -1,8 +1,6 @@
 package injection
 
 import (
-	"strings"
-
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -10,15 +8,6 @@ import (
 
 // The kubelet starts init containers one after the other. It notices the start or the exit of one,
 // and runs a startup probe, only once a second. But it goes on as soon as a postStart hook has ended.
-
-// sidecarInstalls reports whether the sidecar copies podlease exec, so that the Pod needs no
-// installer. That takes two images of the controller's release, which have the same podlease exec.
-// Another sidecar image may be older, and another tool image is the user's choice.
-func (i *injector) sidecarInstalls() bool {
-	s := i.settings
-	sameRelease := s.ToolImage == strings.Replace(s.Image, "-sidecar:", ":", 1)
-	return i.Exec && s.imageHasVersion() && sameRelease
-}
 
 // startQuickly makes the sidecar copy podlease exec, and replaces its startup probe with a hook. After
 // a failed hook, a busy kubelet may still start the app's container. So this is only for podlease exec,

@@ -6,21 +6,17 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-const (
-	ownSidecar = "example.com/podlease-sidecar:1.0.0"
-	ownTool    = "example.com/podlease:1.0.0"
-)
+const ownSidecar = "example.com/podlease-sidecar:1.0.0"
 
-func injectWithImages(t *testing.T, p *corev1.Pod, sidecar, tool string) *corev1.Pod {
+func injectWithImages(t *testing.T, p *corev1.Pod, sidecar string) *corev1.Pod {
 	t.Helper()
 	s := settings()
-	s.Image, s.ToolImage = sidecar, tool
+	s.Image = sidecar
 	r := injection.Inject(p, request, s)
 	if r.Refusal != nil {
 		t.Fatal(r.Refusal)
@@ -44,21 +40,17 @@ func startSteps(p *corev1.Pod) string {
 }
 
 func TestWhatTheAppWaitsFor(t *testing.T) {
-	const quick, slow = "podlease, /podlease-sidecar await", "podlease-install, podlease, startup probe"
-	for name, c := range map[string]struct{ mode, sidecar, tool, want string }{
-		"worker":             {"worker", ownSidecar, ownTool, quick},
-		"server":             {"server", ownSidecar, ownTool, "podlease-forwarder, " + quick},
-		"ask":                {"ask", ownSidecar, ownTool, "podlease, startup probe"},
-		"older make install": {"worker", ownSidecar + "-0123456789ab", ownTool + "-ba9876543210", slow},
-		"older sidecar":      {"worker", "example.com/podlease-sidecar:0.9.0", ownTool, slow},
-		"sidecar by digest":  {"worker", "example.com/podlease-sidecar@sha256:00", ownTool, slow},
-		"own tag of tool":    {"worker", ownSidecar, ownTool + "-patched", slow},
-		"own source of tool": {"worker", ownSidecar, "example.org/tools:1.0.0", slow},
+	const quick = "podlease, /podlease-sidecar await"
+	for name, c := range map[string]struct{ mode, sidecar, want string }{
+		"worker":            {"worker", ownSidecar, quick},
+		"server":            {"server", ownSidecar, "podlease-forwarder, " + quick},
+		"ask":               {"ask", ownSidecar, "podlease, startup probe"},
+		"sidecar by digest": {"worker", "example.com/podlease-sidecar@sha256:00", quick},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := pod("mode", c.mode)
 			p.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}
-			p = injectWithImages(t, p, c.sidecar, c.tool)
+			p = injectWithImages(t, p, c.sidecar)
 			if got := startSteps(p); got != c.want {
 				t.Errorf("the app waits for %q, want %q", got, c.want)
 			}
@@ -77,21 +69,8 @@ func TestWhatTheAppWaitsFor(t *testing.T) {
 	}
 }
 
-// A restored Pod may have the containers for other images.
-func TestTheStartFollowsTheImages(t *testing.T) {
-	const old = "example.com/podlease-sidecar:0.9.0"
-	for _, images := range [][2]string{{ownSidecar, ownSidecar}, {old, ownSidecar}, {ownSidecar, old}} {
-		for name, p := range variants() {
-			got := injectWithImages(t, injectWithImages(t, p, images[0], ownTool), images[1], ownTool)
-			if want := injectWithImages(t, p, images[1], ownTool); !equality.Semantic.DeepEqual(got.Spec, want.Spec) {
-				t.Errorf("%s, images %v: the second call gives\n%+v, want\n%+v", name, images, got.Spec, want.Spec)
-			}
-		}
-	}
-}
-
 func TestLivenessProbeWaitsForAProxyThatStartsAfterTheHook(t *testing.T) {
-	p := injectWithImages(t, meshCases["Istio"].addTo(t, pod("mode", "worker")), ownSidecar, ownTool)
+	p := injectWithImages(t, meshCases["Istio"].addTo(t, pod("mode", "worker")), ownSidecar)
 	if got := podview.Named(p.Spec.InitContainers, podview.ContainerName).LivenessProbe.InitialDelaySeconds; got != 60 {
 		t.Errorf("the liveness probe begins after %d s, want 60", got)
 	}

@@ -45,7 +45,7 @@ func (i *injector) forwarder() corev1.Container {
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: r.Peer, Protocol: corev1.ProtocolTCP})
 	}
 
-	if len(shared) > 0 { // the forwarder of an older, pinned image ignores a variable, but would refuse the flag
+	if len(shared) > 0 {
 		c.Env = append(c.Env, corev1.EnvVar{Name: variables.SharedPorts, Value: strings.Join(shared, ",")},
 			fromField(variables.PodIPs, "status.podIPs"))
 	}

@@ -21,7 +21,6 @@ func settings() injection.Settings {
 	return injection.Settings{
 		Installation: podsettings.Installation{RestartAllContainers: true},
 		Image:        "example.com/podlease-sidecar:1",
-		ToolImage:    "example.com/podlease:1",
 		Version:      "1.0.0",
 		Quorums: map[string]injection.QuorumSettings{
 			// The Secret has priority over the user name.

@@ -132,13 +132,11 @@ func (i *injector) addGate(condition corev1.PodConditionType) {
 
 // addMetadata describes the injection for the controller and the tool, and labels the Pod as a standby.
 func (i *injector) addMetadata() {
-	// The sidecar of an older, pinned image may ignore the annotations priority-limit and conflict.
-	followsAnnotations := i.settings.imageHasVersion()
 	raw := mustJSON(podview.Status{
-		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: followsAnnotations,
+		Version: i.settings.Version, Image: i.settings.Image, PriorityLimit: true,
 		Pod: podview.NameOf(i.Pod), UnstableName: i.UnstableName, MeshBypass: i.meshBypass, Written: i.written,
 		Lock: i.Lock, Quorum: i.Set.Quorum, Fencing: i.Set.Fencing, App: i.AppName(), Verdicts: i.verdicts(),
-		Mode: i.Mode, Conflict: followsAnnotations,
+		Mode: i.Mode, Conflict: true,
 	})
 	i.Pod.Annotations = with(i.Pod.Annotations, annotations.Status, string(raw))
 	i.Pod.Annotations = with(i.Pod.Annotations, annotations.Lock, i.Lock)

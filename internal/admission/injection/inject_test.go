@@ -87,25 +87,11 @@ func TestMetadata(t *testing.T) {
 	status, ok := podview.ReadStatus(r.Pod.Annotations)
 	want := podview.Status{
 		Version: "1.0.0", Image: "example.com/podlease-sidecar:1", Lock: "shop/orders",
-		Quorum: "default", Fencing: "redis", App: "app", Pod: "orders-",
+		Quorum: "default", Fencing: "redis", App: "app", Pod: "orders-", PriorityLimit: true, Conflict: true,
 		Written: status.Written, // see TestSecondCallKeepsTheChangesOfOthers
 	}
 	if !ok || status != want {
 		t.Errorf("status %+v, want %+v", status, want)
-	}
-}
-
-func TestOnlyASidecarOfThisVersionIsKnownToFollowThePriorityLimit(t *testing.T) {
-	for image, want := range map[string]bool{
-		"sidecar:1.0.0": true, "mirror:5000/sidecar:1.0.0@sha256:ab": true,
-		"sidecar:0.9.0": false, "sidecar:11.0.0": false, "sidecar@sha256:ab": false,
-	} {
-		s := settings()
-		s.Image = image
-		status, _ := podview.ReadStatus(injection.Inject(pod(), request, s).Pod.Annotations)
-		if status.PriorityLimit != want {
-			t.Errorf("image %s: PriorityLimit is %t, want %t", image, status.PriorityLimit, want)
-		}
 	}
 }
 
@@ -339,7 +325,7 @@ func TestOnLossExec(t *testing.T) {
 		}
 	}
 	inits := r.Pod.Spec.InitContainers
-	if len(inits) != 2 || inits[0].Name != "podlease-install" || inits[0].Image != "example.com/podlease:1" {
+	if len(inits) != 1 {
 		t.Errorf("init containers %+v", inits)
 	}
 	if c := sidecar(t, r.Pod); c.Lifecycle.PreStop.Exec.Command[1] != "retire" ||

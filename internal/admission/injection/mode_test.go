@@ -112,11 +112,11 @@ func TestARefusalNamesTheModeThatTheUserWrote(t *testing.T) {
 }
 
 func TestOnlyTheModeAskStartsOnIneligibleNodes(t *testing.T) {
-	wait := corev1.EnvVar{Name: "PODLEASE_ON_INELIGIBLE", Value: "wait"}
+	const wait = "--on-ineligible=wait"
 	for p, want := range map[*corev1.Pod]bool{withMode("ask"): true, pod("readiness", "none"): false} {
 		got := injection.Inject(p, podplan.Request{Namespace: "shop"}, settings()).Pod
-		if env := podview.Named(got.Spec.InitContainers, podview.ContainerName).Env; slices.Contains(env, wait) != want {
-			t.Errorf("with %v, the sidecar has %v", p.Annotations, env)
+		if args := podview.Named(got.Spec.InitContainers, podview.ContainerName).Args; slices.Contains(args, wait) != want {
+			t.Errorf("with %v, the sidecar has %v", p.Annotations, args)
 		}
 	}
 }

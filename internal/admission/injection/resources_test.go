@@ -18,7 +18,7 @@ func TestValueOfTheChartIsALimitOnlyForItsContainers(t *testing.T) {
 		limits[c.Name] = c.Resources.Limits.Cpu().String()
 	}
 	wantSame(t, "the CPU limits", limits,
-		map[string]string{"podlease-install": "100m", "podlease": "100m", "podlease-forwarder": "0"})
+		map[string]string{"podlease": "100m", "podlease-forwarder": "0"})
 }
 
 // Between two calls, a LimitRange or another webhook may give a limit to each container without one.

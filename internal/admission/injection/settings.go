@@ -2,7 +2,6 @@ package injection
 
 import (
 	"maps"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -16,9 +15,7 @@ type Settings struct {
 	podsettings.Installation
 	// Image is the image of the sidecar.
 	Image string
-	// ToolImage is the image with the podlease program, for on-loss: exec.
-	ToolImage string
-	// PullPolicy applies to both images. Empty means IfNotPresent.
+	// PullPolicy is that of the image. Empty means IfNotPresent.
 	PullPolicy corev1.PullPolicy
 	// SecurityContext has the fields that replace the defaults of podlease's containers.
 	SecurityContext corev1.SecurityContext
@@ -70,11 +67,4 @@ func (s Settings) WithQuorum(name string, q QuorumSettings) Settings {
 	s.Quorums = maps.Clone(s.Quorums)
 	s.Quorums[name] = q
 	return s
-}
-
-// imageHasVersion reports whether the tag of the sidecar's image is the controller's version.
-// Another image may be that of an older release, which the user's values still name.
-func (s Settings) imageHasVersion() bool {
-	name, _, _ := strings.Cut(s.Image, "@")
-	return strings.HasSuffix(name, ":"+s.Version)
 }

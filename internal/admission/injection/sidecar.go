@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -31,7 +32,7 @@ func (i *injector) sidecar() corev1.Container {
 		ImagePullPolicy: i.pullPolicy(),
 		Command:         []string{program},
 		Args:            i.args(),
-		Env:             slices.Concat(i.env(), i.settingsEnv(), i.endEnv(), i.restartEnv(), i.healthEnv()),
+		Env:             slices.Concat(i.env(), i.endEnv(), i.restartEnv(), i.healthEnv()),
 		Ports: []corev1.ContainerPort{{Name: podview.PortName, ContainerPort: i.Set.HTTPPort,
 			Protocol: corev1.ProtocolTCP}},
 		Resources:                i.resources(),
@@ -53,7 +54,7 @@ func (i *injector) sidecar() corev1.Container {
 		c.LivenessProbe = ownProbe("/livez", 10, 3)
 	}
 
-	if i.sidecarInstalls() {
+	if i.Exec {
 		startQuickly(&c)
 	}
 	return c
@@ -71,8 +72,8 @@ func restartRules() []corev1.ContainerRestartRule {
 	}}
 }
 
-// restartEnv returns the settings for on-loss: restart. They are variables, because the sidecar of
-// an older, pinned image would refuse flags. The file of orders is in /dev/shm, which the
+// restartEnv returns the settings for on-loss: restart.
+// The file of orders is in /dev/shm, which the
 // containers of a Pod share, and which outlasts their restart. Unlike an emptyDir, it needs no
 // option of kubectl drain. With hostIPC it is the machine's, so the file has the Pod's UID in its
 // name.
@@ -98,6 +99,8 @@ func (i *injector) args() []string {
 		"--redis=" + strings.Join(q.Nodes, ","),
 		"--publish=kubernetes",
 		"--podinfo-dir=" + infoPath,
+		// Even "false" is needed: an image that would ignore podlease.io/conflict refuses this flag.
+		"--restarts-app=" + strconv.FormatBool(i.Set.OnLoss == annotations.OnLossRestart),
 	}
 	if i.Exec { // podlease exec reports when the command has ended
 		args = append(args, podview.RequireCommandFlag)
@@ -149,14 +152,6 @@ func (i *injector) env() []corev1.EnvVar {
 	}
 }
 
-// settingsEnv returns the variables of the table of settings.
-func (i *injector) settingsEnv() (env []corev1.EnvVar) {
-	for _, v := range i.Set.Variables() {
-		env = append(env, corev1.EnvVar{Name: v.Name, Value: escape(v.Value)})
-	}
-	return env
-}
-
 func (i *injector) controlListen() corev1.EnvVar {
 	return corev1.EnvVar{Name: variables.ControlListen, Value: fmt.Sprintf("127.0.0.1:%d", i.Set.HTTPPort+1)}
 }
@@ -181,8 +176,7 @@ func (i *injector) readinessProbe() *corev1.Probe {
 	case annotations.ReadinessActive:
 		return ownProbe("/leader", 1, 1)
 	case annotations.ReadinessGate:
-		// Without a probe, a former holder that cannot close its gate would stay Ready. The sidecar of an
-		// older, pinned image ignores the query, but would never pass on a new path.
+		// Without a probe, a former holder that cannot close its gate would stay Ready.
 		return ownProbe("/livez?gate=true", 1, 3)
 	}
 	return nil

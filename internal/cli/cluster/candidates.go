@@ -28,8 +28,6 @@ type Candidate struct {
 	Workload string
 	// Sidecar is the sidecar's container. It is nil if another injector has removed it.
 	Sidecar *corev1.Container
-
-	roleLabel string // see Config.RoleLabel
 }
 
 // Candidates lists the Pods with a sidecar in a namespace, or in all namespaces if it is empty. It
@@ -44,7 +42,6 @@ func (c *Cluster) Candidates(ctx context.Context, namespace string) ([]Candidate
 		}
 		for _, pod := range pods {
 			candidate := newCandidate(pod)
-			candidate.roleLabel = c.roleLabel
 			if !seen[candidate.ID()] && !podview.Finished(pod) {
 				found = append(found, candidate)
 			}
@@ -70,7 +67,7 @@ func (c Candidate) ID() string { return c.Namespace + "/" + c.Name }
 
 // RoleLabel returns the key of the Pod's role label.
 func (c Candidate) RoleLabel() string {
-	return cmp.Or(c.roleLabel, c.flag("role-label"), annotations.Role)
+	return cmp.Or(c.flag("role-label"), annotations.Role)
 }
 
 // Label returns the value of the Pod's role label.

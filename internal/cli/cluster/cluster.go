@@ -33,8 +33,6 @@ type Config struct {
 	// Kubeconfig is a file; empty means $KUBECONFIG, ~/.kube/config, or the Pod's ServiceAccount.
 	Kubeconfig string
 	Context    string
-	// RoleLabel is the key of the role label; empty means the key that each sidecar uses.
-	RoleLabel string
 }
 
 // Cluster has clients of an API server.
@@ -45,8 +43,7 @@ type Cluster struct {
 	Metadata metadata.Interface
 
 	*objects
-	http      *http.Client
-	roleLabel string
+	http *http.Client
 }
 
 // Connect reads the kubeconfig. It sends no request.
@@ -56,7 +53,7 @@ func Connect(cfg Config) (*Cluster, error) {
 	rules.WarnIfAllMissing = false // the error below replaces this warning
 	overrides := &clientcmd.ConfigOverrides{CurrentContext: cfg.Context}
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
-	c := &Cluster{roleLabel: cfg.RoleLabel}
+	c := &Cluster{}
 	rc, err := loader.ClientConfig()
 	if err == nil {
 		c.Namespace, _, err = loader.Namespace()

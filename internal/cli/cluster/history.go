@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -48,13 +46,10 @@ func (c *Cluster) History(ctx context.Context, candidates []Candidate) (History,
 
 	failures := 0
 	for i, pod := range candidates {
-		status, _ := errors.AsType[*sidecarclient.StatusError](errs[i])
 		switch since := lists[i].Since.Time; {
 		case apierrors.IsForbidden(errs[i]):
 			return h, fmt.Errorf("you have no permission to query the sidecars in namespace %s: "+
 				"ask an administrator for the right to get pods/proxy there", pod.Namespace)
-		case status != nil && status.Code == http.StatusNotFound:
-			h.Notes = append(h.Notes, pod.ID()+" has an older sidecar, which keeps no list")
 		case errs[i] != nil:
 			h.Notes = append(h.Notes, fmt.Sprintf("%s gives no list: %v", pod.ID(), errs[i]))
 			failures++

@@ -115,7 +115,6 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 		"the first list fails": {func(w *world) { w.failLists(atOnce + pollInterval) }, atOnce + pollInterval, confirmed},
 		"all lists fail":       {func(w *world) { w.failLists(time.Hour) }, timeout, "may still work: refused"},
 
-		"an old sidecar gets the grace period": {func(w *world) { w.a.answer.Pause = "" }, grace, assumed},
 		"without pods/proxy, the grace period begins with the label": {func(w *world) {
 			w.a.answer = forbidden
 			become(w.a, election.StateActive)

@@ -38,7 +38,7 @@ type File struct {
 // Sidecar describes the containers that the webhook injects.
 type Sidecar struct {
 	Image      string            `json:"image"`
-	ToolImage  string            `json:"toolImage"`
+	ToolImage  string            `json:"toolImage"` // unused; the controller of 0.2.0 requires it
 	PullPolicy corev1.PullPolicy `json:"pullPolicy"`
 	Quarantine string            `json:"quarantine"`
 	// SecurityContext has the fields that replace the defaults of the injected containers.
@@ -126,8 +126,8 @@ func (c *File) check() error {
 }
 
 func (s *Sidecar) check() error {
-	if s.Image == "" || s.ToolImage == "" {
-		return errors.New("sidecar.image and sidecar.toolImage must be set")
+	if s.Image == "" {
+		return errors.New("sidecar.image must be set")
 	}
 	if user := s.SecurityContext.RunAsUser; user != nil && (*user < 1 || *user > math.MaxInt32) {
 		return fmt.Errorf("sidecar.securityContext.runAsUser: %d must be from 1 to %d", *user, math.MaxInt32)
@@ -193,7 +193,6 @@ func (c *File) Settings(version string, kubernetesMinor int) (injection.Settings
 			RoleLabel:            c.RoleLabel,
 		},
 		Image:           c.Sidecar.Image,
-		ToolImage:       c.Sidecar.ToolImage,
 		PullPolicy:      c.Sidecar.PullPolicy,
 		SecurityContext: c.Sidecar.SecurityContext,
 		KubernetesMinor: kubernetesMinor,

@@ -43,10 +43,8 @@ func (a Arbiter) Decide(ctx context.Context, pods []*corev1.Pod) (rivals Rivals,
 // contender is a Pod that may hold the lease now or later.
 type contender struct {
 	*corev1.Pod
-	list nodelist.List
-	// checked means that a webhook that refuses conflicts has admitted the Pod.
-	checked bool
-	claim   claim
+	list  nodelist.List
+	claim claim
 }
 
 // claim ranks the Pods of a conflict: the Pod with the higher claim keeps contending. A Pod that is
@@ -61,7 +59,7 @@ const (
 )
 
 func newContender(pod *corev1.Pod, roleLabel string) contender {
-	c := contender{Pod: pod, list: nodelist.Of(pod), checked: pod.Labels[annotations.LockHash] != "", claim: neverRan}
+	c := contender{Pod: pod, list: nodelist.Of(pod), claim: neverRan}
 	switch sidecar := podview.SidecarStatus(pod); {
 	case pod.Annotations[annotations.Conflict] != "":
 		c.claim = alreadyPaused
@@ -78,14 +76,12 @@ func bySeniority(a, b contender) int {
 		cmp.Compare(a.UID, b.UID))
 }
 
-// pauses reports whether this Pod is a reason to pause the other one. Two Pods from before an
-// upgrade stay as they are, because the upgrade must not stop a working holder. A Pod that has not
+// pauses reports whether this Pod is a reason to pause the other one. A Pod that has not
 // run never pauses one that has. Users can give any Pod the sidecar's labels and flags, so a Pod of
 // another namespace counts only if it may use the quorum.
 func (c contender) pauses(other contender, mayUse func(namespace, quorum string) bool) bool {
-	bothFromOlderReleases := !c.checked && !other.checked
 	onlyOtherHasRun := c.claim < hasRun && other.claim >= hasRun
-	if bothFromOlderReleases || onlyOtherHasRun || !c.list.Conflicts(other.list) {
+	if onlyOtherHasRun || !c.list.Conflicts(other.list) {
 		return false
 	}
 	status, _ := podview.ReadStatus(other.Annotations)
@@ -96,7 +92,7 @@ func (c contender) pauses(other contender, mayUse func(namespace, quorum string)
 // instead only if that one may not pause the lower one.
 func decide(contenders []contender, mayUse func(namespace, quorum string) bool) Rivals {
 	rivals := Rivals{}
-	var kept []contender // one for each list, release and namespace
+	var kept []contender // one for each list and namespace
 	recordRival := func(c contender) bool {
 		n := slices.IndexFunc(kept, func(k contender) bool { return rivals[k.Pod] == nil && k.pauses(c, mayUse) })
 		if n >= 0 {
@@ -108,7 +104,7 @@ func decide(contenders []contender, mayUse func(namespace, quorum string) bool) 
 	slices.SortFunc(contenders, bySeniority)
 	for _, c := range contenders {
 		alike := func(k contender) bool {
-			return k.checked == c.checked && k.list == c.list && k.Namespace == c.Namespace
+			return k.list == c.list && k.Namespace == c.Namespace
 		}
 		paused := recordRival(c)
 		if !paused && !slices.ContainsFunc(kept, alike) {

@@ -132,7 +132,7 @@ func TestWhichPodIsPaused(t *testing.T) {
 		"a decision stays":       {[]*corev1.Pod{on("a", oldNodes, paused), on("b", newNodes)}, "a"},
 		"the rival has gone":     {[]*corev1.Pod{on("a", oldNodes, paused)}, ""},
 		"from an old replica":    {[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, oldRelease)}, "b"},
-		"both of older releases": {[]*corev1.Pod{on("a", oldNodes, oldRelease), on("b", newNodes, oldRelease)}, ""},
+		"both of older releases": {[]*corev1.Pod{on("a", oldNodes, oldRelease), on("b", newNodes, oldRelease)}, "b"},
 		"a Pod that never ran":   {[]*corev1.Pod{on("a", newNodes), on("b", oldNodes, ran), on("c", oldNodes)}, "a"},
 		"the holder stays":       {[]*corev1.Pod{on("a", newNodes, ran), on("b", oldNodes, holder)}, "a"},
 		"a paused Pod has started, and its rival may do so at any time": {

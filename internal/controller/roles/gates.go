@@ -75,8 +75,8 @@ func (p *planner) resetGates(u update) {
 // trial, because it takes over after a failure.
 func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 	open := c.active && c.gateReason() == commandStarted
-	if passing.IsZero() { // an old controller may have opened the gate, before an upgrade
-		return open && c.gate.LastProbeTime.IsZero() && c.app.ready
+	if passing.IsZero() {
+		return false
 	}
 	readyAfter := u.trialLength() - u.minReady
 	switch {

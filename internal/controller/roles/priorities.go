@@ -77,16 +77,15 @@ func priorityAnnotations(pod *corev1.Pod, reason lowering, floor int) map[string
 	}
 	limit := max(floor+lowered[reason], lowestLimit)
 	want[annotations.PriorityLimit] = strconv.Itoa(limit)
-	if !readsLimit(pod) {
-		want[annotations.SavedPriority] = usersAnnotation(pod)
-		want[annotations.Priority] = strconv.Itoa(max(limit, timing.LowestPriority))
+	// Without this copy, the next plan would take the user's value for a borrowed one, and remove it.
+	if own := usersAnnotation(pod); !readsLimit(pod) && own == strconv.Itoa(max(limit, timing.LowestPriority)) {
+		want[annotations.SavedPriority] = own
 	}
 	return want
 }
 
-// readsLimit is false if the sidecar may be an old one, which follows only podlease.io/priority. The
-// controller then borrows that annotation, and saves the user's value. "Mixed versions" in
-// docs/architecture.md says when the two meet.
+// readsLimit is false for a stored Pod whose podlease.io/priority a controller up to 0.2.0 may have
+// borrowed. The next plan gives the user's value back.
 func readsLimit(pod *corev1.Pod) bool {
 	status, _ := podview.ReadStatus(pod.Annotations)
 	return status.PriorityLimit

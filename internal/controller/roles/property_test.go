@@ -24,7 +24,7 @@ const (
 var seeds = flag.Uint64("seeds", defaultSeeds, "how many random rollouts each test tries; make sim tries more")
 
 var modelSettings = injection.Settings{
-	Image: "podlease-sidecar:v1", ToolImage: "podlease-exec:v1", Version: "v1",
+	Image: "podlease-sidecar:v1", Version: "v1",
 	Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"redis:6379"}}},
 }
 

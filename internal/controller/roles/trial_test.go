@@ -114,11 +114,6 @@ func TestTrialNeedsReadiness(t *testing.T) {
 			condition: "True CommandStarted", requeue: 10 * s},
 		"an old sidecar reports the kubelet's probe": {pod: []edit{activeFor(4 * s), passed}, old: 1, minReady: 10 * s,
 			condition: "True CommandStarted", requeue: 10 * s},
-		"an old controller has opened the gate": {pod: []edit{started, activeFor(4 * s)}, old: 1,
-			condition: "True CommandStarted", requeue: 14 * s},
-
-		"an exit withdraws the proof": {pod: []edit{proven, crashed(1, s)}, old: 1,
-			condition: "False CommandFailed", requeue: 2 * s},
 		"unreadiness withdraws the proof": {pod: []edit{proven, passedFor(20 * s), activeFor(20 * s), failing}, old: 1,
 			condition: "False CommandNotReady", handsBack: true},
 		"the sidecar's own hand-over withdraws the proof": {pod: []edit{proven, reports(annotations.WasUnready)}, old: 1,

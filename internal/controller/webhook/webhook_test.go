@@ -39,7 +39,7 @@ func (q *quorums) SecretKeys(context.Context, string, string) ([]string, error) 
 }
 
 func settings() injection.Settings {
-	return injection.Settings{Image: "sidecar:1", ToolImage: "tool:1",
+	return injection.Settings{Image: "sidecar:1",
 		Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"a:1", "b:1", "c:1"}},
 			"restricted": {Nodes: []string{"d:1"}}}}
 }

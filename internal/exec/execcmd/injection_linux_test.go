@@ -32,7 +32,7 @@ func injected(t *testing.T, wait string, probe corev1.ProbeHandler) *corev1.Pod 
 		}}},
 	}
 	r := injection.Inject(pod, podplan.Request{Namespace: "shop"}, injection.Settings{
-		Image: "sidecar", ToolImage: "tool",
+		Image:   "sidecar",
 		Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"r:6379"}}},
 	})
 	if r.Refusal != nil || r.Pod == nil {
@@ -111,10 +111,10 @@ func TestProbeAcceptsTheInjectedProbes(t *testing.T) {
 	}
 }
 
-func TestTheInitContainerInstallsTheProgramOfTheCommand(t *testing.T) {
+func TestTheSidecarInstallsTheProgramOfTheCommand(t *testing.T) {
 	pod := injected(t, "forever", corev1.ProbeHandler{})
-	want := []string{"/podlease-exec", "install", pod.Spec.Containers[0].Command[0]}
-	if got := pod.Spec.InitContainers[0].Command; !slices.Equal(got, want) {
-		t.Errorf("the init container runs %q, want %q", got, want)
+	want := "--install-exec=" + pod.Spec.Containers[0].Command[0]
+	if got := pod.Spec.InitContainers[0].Args; !slices.Contains(got, want) {
+		t.Errorf("the sidecar has the flags %q, want %q", got, want)
 	}
 }

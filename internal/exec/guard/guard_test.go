@@ -516,22 +516,6 @@ func TestStopBudgetCountsFromTheNewsOfAFailure(t *testing.T) {
 	})
 }
 
-func TestBesideAnOldSidecarTheStopBudgetCountsFromTheLastActiveReply(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, old := newFixture(t), active("one")
-		old.Forgetful = true
-		s.reply(old)
-		f := s.commands()[0]
-		s.keepActive("one", 10*time.Second)
-		lastActive := s.now() - 200*time.Millisecond
-		s.reply(standby("stepping down"))
-		over := s.now()
-		f.wantAt(syscall.SIGTERM, over)
-		advance(time.Minute)
-		f.wantAt(syscall.SIGKILL, lastActive+budget-500*time.Millisecond)
-	})
-}
-
 func TestCommandThatEndsOnSIGTERMStartsAgainInTheNextTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFixture(t)

@@ -5,7 +5,6 @@ package guard
 import (
 	"context"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/podlease/podlease/internal/lease/cause"
@@ -29,9 +28,7 @@ type Reply struct {
 	HeldFor time.Duration
 	// FromStream says that the request has failed, and that an event of the stream stands in for its
 	// reply. An event may be old, so it can end a term, but it extends no permit.
-	FromStream bool
-	// Forgetful says that the sidecar is of a release that does not remember its permits.
-	Forgetful    bool
+	FromStream   bool
 	Term         string
 	FencingToken uint64 // 0 without fencing
 	RunID        string // the run of scheduled work that the lease is for, or empty
@@ -87,9 +84,6 @@ type Leadership interface { //nolint:interfacebloat // one method for each messa
 // candidate is in the guard's process.
 type Contact struct {
 	Reporter Reporter
-	// Lifeline is set instead for a sidecar without permits. The connection must stay open exactly as
-	// long as a process of the command lives.
-	Lifeline syscall.Conn
 }
 
 // Report says how a start has ended. Cause is empty if the command has not run.

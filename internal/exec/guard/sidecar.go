@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -50,15 +51,13 @@ type Sidecar struct {
 	id    string // see sidecarclient.CommandHeader
 	start *latestStart
 
-	// Only Follow uses these.
-	old     bool           // the sidecar grants no permits; see lifeline
+	// Only Follow uses this.
 	checked netip.AddrPort // the control address that the sidecar named when findControl last succeeded
 
 	mu         sync.Mutex
 	control    string                  // the address of the control endpoints
 	disconnect context.CancelFunc      // ends the request that connect keeps open
 	event      *sidecarclient.Document // the latest one of the stream; nil once Follow has taken it
-	lifeline   lifeline
 }
 
 // NewSidecar returns the leadership of the sidecar at these addresses.
@@ -99,7 +98,7 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	for beatAt := s.Clock(); ctx.Err() == nil; {
 		if now := s.Clock(); now >= beatAt {
 			beatAt = now + heartbeatInterval
-			// connect logs the errors, and the sidecar of an older, pinned image does not know the endpoint.
+			// connect logs the errors.
 			helpers.Go(func() { _, _ = s.heartbeat(ctx, s.Control()) })
 		}
 
@@ -191,42 +190,41 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 		if event == nil || event.Active {
 			return Reply{Sent: sent, Start: start.Number, Err: err}
 		}
-		l = sidecarclient.Leadership{Document: *event, Permits: !s.old}
-	}
-
-	if s.old && s.currentLifeline().conn == nil { // only the stop budget protects a hand-over
-		l.FinishForMs = 0
-		l.HeldForMs = 0
+		l = sidecarclient.Leadership{Document: *event}
 	}
 
 	return Reply{
-		Sent: sent, Start: start.Number, FromStream: err != nil, Forgetful: !l.Permits,
+		Sent: sent, Start: start.Number, FromStream: err != nil,
 		Active: l.Active, ValidFor: milliseconds(l.ValidForMs), StopBudget: l.StopBudget, Forwards: l.Forwards,
 		Ending: endingOf(l), HeldFor: milliseconds(l.HeldForMs),
 		Term: l.Term, FencingToken: l.FencingToken, RunID: l.RunID, State: election.State(l.State), Reason: l.Reason,
 	}
 }
 
+// errOldSidecar is the error of each request to a sidecar that names no control address. Such a sidecar
+// may release its lease while the command runs.
+var errOldSidecar = errors.New("the sidecar is older than podlease 0.2.0: update its image")
+
 func (s *Sidecar) request(ctx context.Context, start Start) (sidecarclient.Leadership, error) {
-	switch {
-	case start.Number == 0:
-		l, err := s.askState(ctx)
-		if err == nil {
-			s.old = !l.Permits
-			s.findControl(ctx, l)
-		}
-		return l, err
-	case s.old:
-		return s.askOldSidecar(ctx, start)
+	if start.Number != 0 {
+		return s.askPermit(ctx, start)
 	}
-	return s.askPermit(ctx, start)
+	l, err := s.askState(ctx)
+	if err != nil {
+		return l, err
+	}
+	if l.Control == "" {
+		return l, errOldSidecar
+	}
+	s.findControl(ctx, l)
+	return l, nil
 }
 
 // endingOf reads the candidate's Ending from a reply or an event.
 func endingOf(l sidecarclient.Leadership) election.Ending {
 	e := election.Ending{
 		Planned: l.FinishForMs > 0, FinishFor: milliseconds(l.FinishForMs),
-		Grace: cmp.Or(milliseconds(l.GracePeriodMs), l.GracePeriod), Deletion: oldDeletion(l), Cause: l.Cause,
+		Grace: milliseconds(l.GracePeriodMs), Cause: l.Cause,
 	}
 	if i := slices.Index(sidecarclient.Deletions(), l.Deletion); i > 0 {
 		e.Deletion = election.Deletion(i) //nolint:gosec // the list is short
@@ -284,11 +282,7 @@ func (s *Sidecar) Begin(start Start) { s.start.swap(start) }
 
 // Contact implements Leadership.
 func (s *Sidecar) Contact() Contact {
-	start := s.start.get().Number
-	if line := s.currentLifeline(); line.start == start {
-		return Contact{Lifeline: line.conn}
-	}
-	return Contact{Reporter: Reporter{Control: s.Control(), Program: s.id, Start: start}}
+	return Contact{Reporter: Reporter{Control: s.Control(), Program: s.id, Start: s.start.get().Number}}
 }
 
 // Stopping implements Leadership.
@@ -309,7 +303,6 @@ func (s *Sidecar) Ended(ctx context.Context, r Report) error {
 	client.Start = s.start.swap(Start{}).Number
 	client.Cause = r.Cause
 	client.Killed = r.Killed
-	s.swapLifeline(lifeline{}).close()
 	path := "/v1/stopped"
 	if r.Outcome != Interrupted {
 		path = "/v1/command/ended?failed=" + strconv.FormatBool(r.Outcome == Failed)

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -52,7 +51,7 @@ func (f *fakeSidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case <-f.hangUp:
 		}
 		f.connections <- false
-	case r.URL.Path == "/v1/command/alive": // like an older sidecar
+	case r.URL.Path == "/v1/command/alive":
 		http.NotFound(w, r)
 	case r.Method == http.MethodPost:
 		f.mu.Lock()
@@ -91,6 +90,7 @@ func (f *fakeSidecar) set(reply func(http.ResponseWriter)) {
 func replies(status int, document string) func(http.ResponseWriter) {
 	return func(w http.ResponseWriter) {
 		w.Header().Set("Podlease-Stop-Budget", "2.5s")
+		w.Header().Set("Podlease-Control", ":8485")
 		w.WriteHeader(status)
 		fmt.Fprintln(w, document)
 	}
@@ -150,7 +150,6 @@ func TestFollowReportsValidRepliesAndErrors(t *testing.T) {
 	a.Sent = 0
 	want := guard.Reply{
 		Active: true, ValidFor: 7 * time.Second, StopBudget: 2500 * time.Millisecond, Term: "one", FencingToken: 42,
-		Forgetful: true,
 	}
 	if a != want {
 		t.Errorf("%+v, want %+v", a, want)
@@ -170,8 +169,7 @@ func TestFollowReportsValidRepliesAndErrors(t *testing.T) {
 
 func TestStandbyEventEndsTheTermIfTheSidecarDoesNotReply(t *testing.T) {
 	f, _, updates := startFollowing(t)
-	f.set(withPermits(activeDocument))
-	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && !a.Forgetful })
+	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active })
 	f.set(func(http.ResponseWriter) { <-f.done }) // no reply
 	f.events <- activeDocument                    // must not extend the term, because the event may be old
 	if a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Err != nil || !a.Active }); a.Err == nil {
@@ -184,13 +182,6 @@ func TestStandbyEventEndsTheTermIfTheSidecarDoesNotReply(t *testing.T) {
 	}
 	if a.Ending != want || !a.FromStream || a.Interval() != 100*time.Millisecond {
 		t.Errorf("%+v, want an event with %+v, and the next request after 100 ms", a, want)
-	}
-}
-
-func withPermits(document string) func(http.ResponseWriter) {
-	return func(w http.ResponseWriter) {
-		w.Header().Set("Podlease-Permits", "true")
-		replies(http.StatusOK, document)(w)
 	}
 }
 
@@ -251,27 +242,18 @@ func TestErrorAtTheControlAddressNamesTheFlag(t *testing.T) {
 
 func TestOnlyASidecarThatWaitsForTheCommandGivesAPermit(t *testing.T) {
 	for _, tc := range []struct {
-		permits bool // the sidecar says that it grants them
-		status  int  // of its control address
+		status  int // of its control address
 		granted bool
 	}{
-		{true, http.StatusAccepted, true},
-		{true, http.StatusNotFound, false}, // another program
-		{true, http.StatusTooManyRequests, false},
-		{false, http.StatusOK, true},
-		{false, http.StatusNotFound, true}, // the first release
-		{false, http.StatusConflict, false},
-		{false, http.StatusBadGateway, false},
+		{http.StatusAccepted, true},
+		{http.StatusNotFound, false}, // another program
+		{http.StatusTooManyRequests, false},
 	} {
 		f, s, updates := startFollowing(t)
-		f.set(func(w http.ResponseWriter) {
-			w.Header().Set("Podlease-Permits", strconv.FormatBool(tc.permits))
-			replies(http.StatusOK, activeDocument)(w)
-		})
 		f.mu.Lock()
 		f.controlStatus = tc.status
 		f.mu.Unlock()
-		waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && a.Forgetful != tc.permits })
+		waitForReply(t, updates, func(a guard.Reply) bool { return a.Active })
 		s.Begin(guard.Start{Number: 1, Term: "one"})
 		a := waitForReply(t, updates, func(a guard.Reply) bool {
 			return a.Start == 1 && !errors.Is(a.Err, context.DeadlineExceeded) // on a busy machine, the guard asks again too
@@ -282,34 +264,8 @@ func TestOnlyASidecarThatWaitsForTheCommandGivesAPermit(t *testing.T) {
 	}
 }
 
-func TestAFailedRequestDoesNotMakeTheSidecarAnOldOne(t *testing.T) {
-	f, s, updates := startFollowing(t)
-	f.set(withPermits(activeDocument))
-	waitForReply(t, updates, func(a guard.Reply) bool { return a.Active && !a.Forgetful })
-	f.set(replies(http.StatusBadGateway, ""))
-	waitForReply(t, updates, func(a guard.Reply) bool { return a.Err != nil })
-	s.Begin(guard.Start{Number: 1, Term: "one"})
-	waitForReply(t, updates, func(a guard.Reply) bool {
-		return a.Start == 1 && !errors.Is(a.Err, context.DeadlineExceeded)
-	})
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if got := f.controlRequests[0]; got != "/v1/command/running" {
-		t.Errorf("request %q, want one for a permit", got)
-	}
-}
-
-func TestTheDrainOfAnOlderSidecarIsADeletionOnlyIfTheHookHasSentIt(t *testing.T) {
+func TestASidecarWithoutAControlAddressIsNeverActive(t *testing.T) {
 	f, _, updates := startFollowing(t)
-	for _, deleted := range []bool{false, true} {
-		f.set(func(w http.ResponseWriter) {
-			w.Header().Set("Podlease-Permits", "true")
-			w.Header().Set("Podlease-Deleted", strconv.FormatBool(deleted))
-			replies(http.StatusOK, fmt.Sprintf(`{"lock":"orders","draining":true,"reason":"%t"}`, deleted))(w)
-		})
-		a := waitForReply(t, updates, func(a guard.Reply) bool { return a.Reason == strconv.FormatBool(deleted) })
-		if (a.Ending.Deletion >= election.DeletionLikely) != deleted {
-			t.Errorf("deleted is %t: %+v", deleted, a)
-		}
-	}
+	f.set(func(w http.ResponseWriter) { fmt.Fprintln(w, activeDocument) })
+	waitForReply(t, updates, func(a guard.Reply) bool { return strings.Contains(fmt.Sprint(a.Err), "older than") })
 }

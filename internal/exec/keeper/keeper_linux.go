@@ -33,7 +33,6 @@ func Main() {
 	signal.Notify(received, ForwardedSignals()...)
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	syscall.CloseOnExec(l.link)
-	syscall.CloseOnExec(l.lifeline)
 
 	k := &keeper{guard: link[order, status]{os.NewFile(uintptr(l.link), "guard")}, signals: received}
 	k.Signals = l.signals
@@ -49,7 +48,6 @@ func Main() {
 
 	k.status.Gone = true
 	k.guard.send(k.status)
-	_ = unix.Shutdown(l.lifeline, unix.SHUT_WR) // ends the connection even if a frozen guard has a copy
 	if !k.guardTakesOver() {
 		k.reporter.Gone(context.Background())
 	}

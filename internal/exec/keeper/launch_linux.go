@@ -9,8 +9,6 @@ import (
 	"strings"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/podlease/podlease/internal/exec/guard"
 )
 
@@ -20,7 +18,6 @@ const (
 	processName = "lease-keeper"
 	// launchVariable makes the program a keeper. Variables with this prefix carry the launch.
 	launchVariable = "PODLEASE_KEEPER"
-	noFile         = -1
 	// partSize keeps a variable below the kernel's limit for one string, which is 128 KiB.
 	partSize = 64 << 10
 )
@@ -28,18 +25,18 @@ const (
 // launch is what the guard passes to a new keeper. The keeper inherits its files under numbers that
 // are free in the guard, because the command may need any other file that the guard has inherited.
 type launch struct {
-	link, lifeline int // files; see guard.Contact
-	reporter       guard.Reporter
-	foreground     bool // the command gets the terminal at its start
-	signals        Signals
-	path           string
-	argv, env      []string
+	link       int // a file
+	reporter   guard.Reporter
+	foreground bool // the command gets the terminal at its start
+	signals    Signals
+	path       string
+	argv, env  []string
 }
 
 // start starts the keeper, and returns its PID.
 func (l launch) start() (int, error) {
-	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %d %t %d %t %d %t", launchVariable,
-		l.link, l.lifeline, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start, l.signals.AfterFilters))
+	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %t %d %t %d %t", launchVariable,
+		l.link, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start, l.signals.AfterFilters))
 	packed := packWords(append([]string{l.reporter.Control, l.reporter.Program, l.path}, l.argv...))
 	for i, part := range slices.Collect(slices.Chunk(packed, partSize)) {
 		env = append(env, partVariable(i)+"="+string(part))
@@ -77,7 +74,7 @@ func unpackWords(packed string) (words []string) {
 // inheritedLaunch returns false unless this process is a keeper.
 func inheritedLaunch() (l launch, ok bool) {
 	_, err := fmt.Sscan(os.Getenv(launchVariable),
-		&l.link, &l.lifeline, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start, &l.signals.AfterFilters)
+		&l.link, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start, &l.signals.AfterFilters)
 	if err != nil {
 		return launch{}, false
 	}
@@ -106,17 +103,4 @@ func ownProgram() string {
 	}
 	path, _ := exec.LookPath(os.Args[0]) // the start reports an empty path
 	return path
-}
-
-// inheritable returns a copy of a connection that the next child process inherits.
-func inheritable(conn syscall.Conn) (int, error) {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return noFile, err
-	}
-	copied := noFile
-	if closed := raw.Control(func(fd uintptr) { copied, err = unix.Dup(int(fd)) }); closed != nil {
-		return noFile, closed
-	}
-	return copied, err
 }

@@ -27,15 +27,14 @@ const resetDelay = 5 * time.Second
 // The relay reads no byte of the client before the phase open. So it can dial again until then, and
 // sends nothing twice.
 type connection struct {
-	port        *port
-	fromPeer    bool
-	atApp       bool // the client has connected to the app's own number
-	client      *stream
-	server      *stream       // nil before dialing
-	route       routing.Route // of server
-	greeted     bool          // server got the hello
-	hurries     bool          // this dial asks the peer to skip the initial delay of its app's probe
-	hurryFailed bool          // the last dial has failed, and had asked for that
+	port     *port
+	fromPeer bool
+	atApp    bool // the client has connected to the app's own number
+	client   *stream
+	server   *stream       // nil before dialing
+	route    routing.Route // of server
+	greeted  bool          // server got the hello
+	hurries  bool          // this dial asks the peer to skip the initial delay of its app's probe
 	exchange
 
 	phase          phase

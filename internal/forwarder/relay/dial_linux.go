@@ -98,11 +98,9 @@ func (r *Relay) dial(c *connection) error {
 	return nil
 }
 
-// mustHurry reports whether the client has waited so long that the dial sends Greeting.Hurry. After
-// such a dial has failed, the next one sends the plain hello, because the peer may be too old for
-// Greeting.Hurry.
+// mustHurry reports whether the client has waited so long that the dial sends Greeting.Hurry.
 func (r *Relay) mustHurry(c *connection) bool {
-	return !c.hurryFailed && r.now >= c.arrived+r.stateMachine.HurryAfter()
+	return r.now >= c.arrived+r.stateMachine.HurryAfter()
 }
 
 // expireDial applies the time limits of a dial.
@@ -169,7 +167,6 @@ func (r *Relay) greet(c *connection) {
 func (r *Relay) dialFailed(c *connection, err error) {
 	c.port.failure = err
 	c.port.retryAt = r.now + tick
-	c.hurryFailed = c.hurries
 	r.requeue(c)
 }
 
@@ -196,7 +193,6 @@ func (r *Relay) reroute(p *port, before, route routing.Route) {
 	}
 	keepsTerm := route.Target.Local() && route.Term == before.Term
 	for c := range p.each(queued) {
-		c.hurryFailed = false
 		if c.fromPeer && !keepsTerm {
 			r.reject(c) // its standby tries again
 		}

@@ -33,10 +33,6 @@ type Commands struct {
 
 	permits     []permit // one for each program
 	connections []connection
-	// lifelines has each older podlease exec that runs a command. Such a program does not know
-	// permits. Instead, it keeps a request open for as long as its command lives. "Mixed versions" in
-	// docs/architecture.md says when it meets this sidecar.
-	lifelines []string
 }
 
 // permit is for the latest start of a program.
@@ -59,8 +55,7 @@ func (p permit) acts(now time.Duration) bool { return !p.stopped && now < p.unti
 // connection is an open request of a podlease exec.
 type connection struct {
 	program string
-	beats   bool          // the program sends heartbeats
-	heard   time.Duration // when the last heartbeat came
+	heard   time.Duration // when it began, or when the last heartbeat came
 }
 
 // Grant records that a command lives or is about to start. The caller reads the candidate's state
@@ -133,11 +128,11 @@ func (c *Commands) permitOf(now time.Duration, s Start) *permit {
 }
 
 // Connect counts a program as connected until Disconnect. It returns false if too many are.
-func (c *Commands) Connect(program string) bool {
+func (c *Commands) Connect(now time.Duration, program string) bool {
 	if len(c.connections) == maxPrograms {
 		return false
 	}
-	c.connections = append(c.connections, connection{program: program})
+	c.connections = append(c.connections, connection{program: program, heard: now})
 	return true
 }
 
@@ -148,38 +143,19 @@ func (c *Commands) Disconnect(program string) {
 	}
 }
 
-// Beat records a heartbeat. After its first one, a program must keep sending them.
+// Beat records a heartbeat.
 func (c *Commands) Beat(now time.Duration, program string) {
 	for i, o := range c.connections {
 		if o.program == program {
-			c.connections[i] = connection{program: program, beats: true, heard: now}
+			c.connections[i].heard = now
 		}
 	}
 }
 
-// OpenLifeline counts the command of a program without permits as living until CloseLifeline. It
-// returns false if too many do.
-func (c *Commands) OpenLifeline(program string) bool {
-	if len(c.lifelines) == maxPrograms {
-		return false
-	}
-	c.lifelines = append(c.lifelines, program)
-	return true
-}
-
-// CloseLifeline ends one lifeline of a program.
-func (c *Commands) CloseLifeline(program string) {
-	if i := slices.Index(c.lifelines, program); i >= 0 {
-		c.lifelines = slices.Delete(c.lifelines, i, i+1)
-	}
-}
-
-func (c *Commands) permitted(now time.Duration) bool {
+// Live reports whether a command may act.
+func (c *Commands) Live(now time.Duration) bool {
 	return slices.ContainsFunc(c.permits, func(p permit) bool { return p.acts(now) })
 }
-
-// Live reports whether a command may act.
-func (c *Commands) Live(now time.Duration) bool { return c.permitted(now) || len(c.lifelines) > 0 }
 
 // Hung reports whether a command keeps outliving SIGKILL. No other one starts before it has ended.
 func (c *Commands) Hung(now time.Duration) bool {
@@ -187,11 +163,11 @@ func (c *Commands) Hung(now time.Duration) bool {
 }
 
 // Present reports whether a podlease exec is connected, or has a permit.
-func (c *Commands) Present(now time.Duration) bool { return len(c.connections) > 0 || c.permitted(now) }
+func (c *Commands) Present(now time.Duration) bool { return len(c.connections) > 0 || c.Live(now) }
 
 // Frozen reports whether no command lives, and none can start because no program answers.
 func (c *Commands) Frozen(now time.Duration) bool {
-	answers := func(o connection) bool { return !o.beats || now < o.heard+MaxSilence }
+	answers := func(o connection) bool { return now < o.heard+MaxSilence }
 	return !c.Live(now) && len(c.connections) > 0 && !slices.ContainsFunc(c.connections, answers)
 }
 
@@ -200,6 +176,5 @@ func (c *Commands) Frozen(now time.Duration) bool {
 // has reported the end, and the candidate trusts that report.
 func (c *Commands) OthersRun(now time.Duration, program string) bool {
 	otherConnected := slices.ContainsFunc(c.connections, func(o connection) bool { return o.program != program })
-	otherLifeline := slices.ContainsFunc(c.lifelines, func(other string) bool { return other != program })
-	return program != "" && (c.permitted(now) || len(c.connections) == 0 || otherConnected || otherLifeline)
+	return program != "" && (c.Live(now) || len(c.connections) == 0 || otherConnected)
 }

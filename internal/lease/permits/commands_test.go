@@ -15,7 +15,7 @@ var first, second = permits.Start{Program: "a", Number: 1}, permits.Start{Progra
 func TestAPermitLastsATTLAndAtLeastThreeSeconds(t *testing.T) {
 	for ttl, lasts := range map[time.Duration]time.Duration{10 * s: 10 * s, s: 3 * s} {
 		c := permits.Commands{TTL: ttl}
-		c.Connect("a")
+		c.Connect(0, "a")
 		c.Grant(s, first)
 		c.Disconnect("a")
 		if end := s + lasts; !c.Live(end-1) || !c.Present(end-1) || c.Live(end) || c.Present(end) {
@@ -42,7 +42,7 @@ func TestACommandIsHungATTLAfterSIGKILL(t *testing.T) {
 
 func TestALateMessageChangesNothing(t *testing.T) {
 	c := permits.Commands{TTL: 10 * s}
-	c.Connect("a")
+	c.Connect(0, "a")
 	c.Confirm(s, first)
 	if c.Grant(s, first); c.Live(s) {
 		t.Error("a request that the confirmation has overtaken delays the release")

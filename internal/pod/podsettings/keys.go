@@ -38,11 +38,8 @@ type Key struct {
 	Values []string
 	// Pattern is a regular expression for the chart's schema. Check is stricter.
 	Pattern string
-	// Variable is the sidecar's environment variable that gets the value, or empty. Each new setting
-	// uses it, because the chart may name an older sidecar image, which ignores an unknown variable.
-	Variable string
-	// Flag is the sidecar's flag that gets the value, or empty. An older sidecar refuses an unknown
-	// flag, so only the first settings have one.
+	// Flag is the sidecar's flag that gets the value, or empty. An image that lacks the setting then refuses
+	// to start. It would ignore a variable.
 	Flag string
 	// Chart is the name of the chart value under sidecar that sets the default for all Pods, or empty.
 	Chart string
@@ -65,21 +62,6 @@ func (k Key) Check(value string) error {
 		return fmt.Errorf("must have at most %d characters, and has %d", limit, len(value))
 	}
 	return k.check(value)
-}
-
-// Variable is an environment variable of the sidecar.
-type Variable struct{ Name, Value string }
-
-// Variables returns the sidecar's variables that the Pod or the installation sets, in the order of
-// the documentation.
-func (s *Set) Variables() []Variable {
-	var out []Variable
-	for _, k := range table {
-		if v, ok := s.values[k.Name]; ok && k.Variable != "" {
-			out = append(out, Variable{k.Variable, v})
-		}
-	}
-	return out
 }
 
 // Keys returns all keys in the order of the documentation.

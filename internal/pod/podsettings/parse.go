@@ -285,7 +285,7 @@ func (p *parser) checkForwarder() {
 	}
 }
 
-// applyPriority replaces a deprecated priority, because not every version of the sidecar accepts it.
+// applyPriority replaces a positive priority, which a stored workload may have.
 func (p *parser) applyPriority() {
 	if n, err := strconv.Atoi(p.values[annotations.Priority]); err == nil {
 		p.values[annotations.Priority] = strconv.Itoa(timing.Priority(n).Effective())

@@ -79,11 +79,10 @@ func Refused(err error) bool {
 // Leadership is a reply of GET /v1/leadership. Count its validity from before the request.
 type Leadership struct {
 	Document
-	// StopBudget and GracePeriod are 0 if the reply lacks their headers.
-	StopBudget, GracePeriod time.Duration
-	// Forwards says that the sidecar has a forwarder, Permits that it supports [Client.Permit], and
-	// Deleted that the Pod's deletion is certain.
-	Forwards, Permits, Deleted bool
+	// StopBudget is 0 if the reply lacks its header.
+	StopBudget time.Duration
+	// Forwards says that the sidecar has a forwarder.
+	Forwards bool
 	// Control is the address of the control endpoints, or empty.
 	Control string
 }
@@ -106,10 +105,8 @@ func (c Client) leadership(ctx context.Context, method, path string, want int) (
 	}
 	d, err := parseDocument(body)
 	budget, _ := time.ParseDuration(header.Get(StopBudgetHeader))
-	grace, _ := time.ParseDuration(header.Get(GracePeriodHeader))
 	return Leadership{
-		Document: d, StopBudget: budget, GracePeriod: grace, Forwards: header.Get(ForwardHeader) == "true",
-		Permits: header.Get(PermitsHeader) == "true", Deleted: header.Get(DeletedHeader) == "true",
+		Document: d, StopBudget: budget, Forwards: header.Get(ForwardHeader) == "true",
 		Control: header.Get(ControlHeader),
 	}, err
 }

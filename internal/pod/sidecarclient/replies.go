@@ -17,7 +17,7 @@ const FencingTokenHeader = "Podlease-Fencing-Token"
 const StopBudgetHeader = "Podlease-Stop-Budget"
 
 // GracePeriodHeader carries the grace period in every reply, such as 30s: the sidecar's
-// --grace-period, or that of the Pod's deletion. The guard reads it.
+// --grace-period, or that of the Pod's deletion. Apps may read it.
 const GracePeriodHeader = "Podlease-Grace-Period"
 
 // ForwardHeader is "true" in every reply of a sidecar that has a forwarder. The guard reads it.
@@ -33,10 +33,10 @@ const CommandHeader = "Podlease-Command"
 const StartHeader = "Podlease-Start"
 
 // PermitsHeader is "true" in every reply of a sidecar that grants permits to podlease exec. The
-// guard reads it.
+// guard of 0.2.0 asks for none without it.
 const PermitsHeader = "Podlease-Permits"
 
-// DeletedHeader is "true" in every reply while the Pod's deletion is certain. The guard reads it.
+// DeletedHeader is "true" in every reply while the Pod's deletion is certain. Apps may read it.
 const DeletedHeader = "Podlease-Deleted"
 
 // ControlHeader has the address of the control endpoints in every reply, such as 127.0.0.1:8485.
@@ -76,7 +76,7 @@ type Document struct {
 	// GracePeriodMs is the value of GracePeriodHeader, which an event does not have.
 	GracePeriodMs int64 `json:"gracePeriodMs,omitempty"`
 	// Deletion says how sure the sidecar is that its Pod is being deleted. It is empty unless Draining
-	// or Retired, and in the document of an older sidecar.
+	// or Retired.
 	Deletion Deletion  `json:"deletion,omitempty"`
 	Quorum   VoteCount `json:"quorum"`
 	Draining bool      `json:"draining"`

@@ -1,6 +1,5 @@
 // Package variables lists the environment variables with which the webhook configures the programs
-// in a Pod. A new setting is a variable, because users may pin an older image: its program ignores
-// an unknown variable, but refuses to start with an unknown flag.
+// in a Pod.
 package variables
 
 // Each comment names the readers, and a test checks it. A program reads PODLEASE_SOME_NAME through
@@ -13,7 +12,6 @@ const (
 	Injected          = "PODLEASE_INJECTED"            // sidecar
 	Listen            = "PODLEASE_LISTEN"              // sidecar
 	LogLevel          = "PODLEASE_LOG_LEVEL"           // exec
-	OnIneligible      = "PODLEASE_ON_INELIGIBLE"       // sidecar
 	OnRetire          = "PODLEASE_ON_RETIRE"           // sidecar
 	OrdersFile        = "PODLEASE_ORDERS_FILE"         // sidecar
 	PodIP             = "PODLEASE_POD_IP"              // sidecar forwarder probe

@@ -51,7 +51,6 @@ type Config struct {
 
 	Publish           string
 	ServiceAccountDir string
-	Kubeconfig        string
 	PodinfoDir        string
 	Injected          bool
 	InstallExec       string
@@ -153,7 +152,6 @@ func (c *Config) addPodFlags(f *settings.Flags) {
 		Name: "service-account-dir", Allowed: directoryAllowed,
 		Usage: "the directory of the credentials for the API server: the files token and ca.crt",
 	})
-	f.String(&c.Kubeconfig, "", settings.Flag{Name: "kubeconfig", Allowed: fileAllowed, Hidden: true})
 
 	f.String(&c.PodinfoDir, "", settings.Flag{
 		Name: "podinfo-dir", Allowed: directoryAllowed,
@@ -236,7 +234,7 @@ func (c *Config) parse(f *settings.Flags, args, env []string) error {
 	c.Warnings = warnings
 	for _, complete := range []func(*settings.Flags) error{
 		c.Run.Complete, c.Identity.Complete, c.checkAddresses, c.checkPod, c.checkWorkload, c.checkFencing,
-		c.checkKubeconfig, c.checkHealth, c.checkForward, c.completePriority,
+		refuseKubeconfig, c.checkHealth, c.checkForward, c.completePriority,
 	} {
 		if err := complete(f); err != nil {
 			return err
@@ -375,14 +373,12 @@ func (c *Config) checkFencing(f *settings.Flags) error {
 	return nil
 }
 
-func (c *Config) checkKubeconfig(f *settings.Flags) error {
-	if c.Kubeconfig == "" {
-		return nil
+// refuseKubeconfig refuses a variable that no flag reads. If the sidecar ignored it, the fencing tokens
+// could come from the Lease object of another cluster.
+func refuseKubeconfig(f *settings.Flags) error {
+	if name := settings.Variable("kubeconfig"); f.Env(name) != "" {
+		return &settings.Error{Text: name + " is not supported: " +
+			"use --service-account-dir, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT"}
 	}
-	if _, err := os.ReadFile(c.Kubeconfig); err != nil {
-		return f.Reject("kubeconfig", c.Kubeconfig, fileAllowed)
-	}
-	c.Warnings = append(c.Warnings, "--kubeconfig is deprecated: "+
-		"use --service-account-dir, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT")
 	return nil
 }

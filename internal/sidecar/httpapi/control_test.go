@@ -91,9 +91,6 @@ func (*verbs) Killed(permits.Start) {}
 // Confirm implements httpapi.Commands.
 func (v *verbs) Confirm(s permits.Start) { v.calls = append(v.calls, fmt.Sprint("confirm ", s)) }
 
-// OpenLifeline implements httpapi.Commands.
-func (v *verbs) OpenLifeline(id string) (func(), bool) { return v.Connect(id) }
-
 // OthersRun implements httpapi.Commands.
 func (v *verbs) OthersRun(id string) bool { return id == "one-of-two" }
 
@@ -271,21 +268,21 @@ func TestControlRefuses(t *testing.T) {
 		status         int
 		want           string // a part of the message
 	}{
-		"GET":                    {"GET", "/v1/drain", local, http.StatusMethodNotAllowed, "POST"},
-		"HEAD":                   {"HEAD", "/v1/drain", local, http.StatusMethodNotAllowed, "POST"},
-		"PUT":                    {"PUT", "/v1/step-down", local, http.StatusMethodNotAllowed, "POST"},
-		"unknown verb":           {"POST", "/v1/reboot", local, http.StatusNotFound, "/v1/reboot"},
-		"read-only path":         {"POST", "/leader", local, http.StatusNotFound, "/leader"},
-		"query of a plain verb":  {"POST", "/v1/drain?for=3s", local, http.StatusBadRequest, "for=3s"},
-		"no duration":            {"POST", "/v1/step-down?for=soon", local, http.StatusBadRequest, `for="soon"`},
-		"negative":               {"POST", "/v1/step-down?for=-1s", local, http.StatusBadRequest, "0s to 24h"},
-		"too long":               {"POST", "/v1/step-down?for=25h", local, http.StatusBadRequest, "0s to 24h"},
-		"empty":                  {"POST", "/v1/step-down?for=", local, http.StatusBadRequest, "0s to 24h"},
-		"twice":                  {"POST", "/v1/step-down?for=1s&for=2s", local, http.StatusBadRequest, "once"},
-		"command of an old term": {"POST", "/v1/command/running?term=old", local, http.StatusConflict, "that term"},
-		"no outcome":             {"POST", "/v1/command/ended", local, http.StatusBadRequest, "failed=true"},
-		"unknown parameter":      {"POST", "/v1/step-down?pause=1s", local, http.StatusBadRequest, "pause"},
-		"bad query":              {"POST", "/v1/step-down?for=%zz", local, http.StatusBadRequest, "for=%zz"},
+		"GET":                   {"GET", "/v1/drain", local, http.StatusMethodNotAllowed, "POST"},
+		"HEAD":                  {"HEAD", "/v1/drain", local, http.StatusMethodNotAllowed, "POST"},
+		"PUT":                   {"PUT", "/v1/step-down", local, http.StatusMethodNotAllowed, "POST"},
+		"unknown verb":          {"POST", "/v1/reboot", local, http.StatusNotFound, "/v1/reboot"},
+		"read-only path":        {"POST", "/leader", local, http.StatusNotFound, "/leader"},
+		"query of a plain verb": {"POST", "/v1/drain?for=3s", local, http.StatusBadRequest, "for=3s"},
+		"no duration":           {"POST", "/v1/step-down?for=soon", local, http.StatusBadRequest, `for="soon"`},
+		"negative":              {"POST", "/v1/step-down?for=-1s", local, http.StatusBadRequest, "0s to 24h"},
+		"too long":              {"POST", "/v1/step-down?for=25h", local, http.StatusBadRequest, "0s to 24h"},
+		"empty":                 {"POST", "/v1/step-down?for=", local, http.StatusBadRequest, "0s to 24h"},
+		"twice":                 {"POST", "/v1/step-down?for=1s&for=2s", local, http.StatusBadRequest, "once"},
+		"an old podlease exec":  {"POST", "/v1/command/running?term=old", local, http.StatusConflict, "update it"},
+		"no outcome":            {"POST", "/v1/command/ended", local, http.StatusBadRequest, "failed=true"},
+		"unknown parameter":     {"POST", "/v1/step-down?pause=1s", local, http.StatusBadRequest, "pause"},
+		"bad query":             {"POST", "/v1/step-down?for=%zz", local, http.StatusBadRequest, "for=%zz"},
 		"page of another site": {
 			"POST", "/v1/drain", header("Origin", "https://example.org"), http.StatusForbidden, "web pages",
 		},

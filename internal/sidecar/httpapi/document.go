@@ -15,8 +15,7 @@ type Pod struct {
 	StopBudget time.Duration
 	Forwards   bool
 	Control    string // the address of the control endpoints
-	// Ending fills the headers from which older programs read what the document has too. Such a
-	// program is the podlease exec of a pinned image.
+	// Ending fills the headers for the grace period and the deletion.
 	Ending func() election.Ending
 }
 

@@ -28,14 +28,11 @@ func connect(w http.ResponseWriter, r *http.Request, commands Commands) {
 		return
 	}
 	defer disconnect()
-	if r.URL.Query().Get("heartbeat") == "true" {
-		commands.Alive(id)
-	}
 	keepOpen(w, r)
 }
 
 // startOf returns the start of the command that a request is about. Its number is 0 if the request
-// is from a user, or from a podlease exec without permits.
+// is from a user.
 func startOf(r *http.Request) permits.Start {
 	number, _ := strconv.ParseUint(r.Header.Get(sidecarclient.StartHeader), 10, 64)
 	return permits.Start{Program: r.Header.Get(sidecarclient.CommandHeader), Number: number}
@@ -47,8 +44,8 @@ func startOf(r *http.Request) permits.Start {
 func (c *Control) commandRuns(w http.ResponseWriter, r *http.Request, commands Commands) {
 	start := startOf(r)
 	switch {
-	case start.Number == 0:
-		c.serveLifeline(w, r, commands)
+	case start.Number == 0: // after any status but 409, an old podlease exec starts its command without a permit
+		writeProblem(w, http.StatusConflict, "this podlease exec is older than podlease 0.2.0: update it")
 	case r.URL.Query().Get("gone") == "true":
 		commands.Confirm(start)
 		c.answer(w, nil)
@@ -103,27 +100,6 @@ func (c *Control) stopped(r *http.Request, verbs Verbs, commands Commands) error
 		}
 		return verbs.Stopped()
 	})
-}
-
-// serveLifeline serves a podlease exec without permits. It keeps the request open for as long as a
-// process of the command lives. "Mixed versions" in docs/architecture.md says when the two meet.
-func (c *Control) serveLifeline(w http.ResponseWriter, r *http.Request, commands Commands) {
-	end, ok := commands.OpenLifeline(r.Header.Get(sidecarclient.CommandHeader))
-	if !ok {
-		tooManyCommands(w)
-		return
-	}
-	defer end()
-	l := c.leadership()
-	if !l.Active() || l.Term != r.URL.Query().Get("term") {
-		writeProblem(w, http.StatusConflict, "cannot start a command: this candidate is not active in that term")
-		return
-	}
-	if err := commands.Starting(r.Context(), l.Term); err != nil {
-		c.answer(w, err)
-		return
-	}
-	keepOpen(w, r)
 }
 
 func (c *Control) commandStops(w http.ResponseWriter, r *http.Request, commands Commands) {

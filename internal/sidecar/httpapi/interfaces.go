@@ -53,8 +53,6 @@ type Commands interface { //nolint:interfacebloat // all that podlease exec repo
 	Failed()
 	// Confirm records that all processes of that command are gone.
 	Confirm(start permits.Start)
-	// OpenLifeline is like Connect, but adds a running command of a program that knows no permits.
-	OpenLifeline(id string) (end func(), ok bool)
 	// Probed gets a result of podlease exec probe.
 	Probed(result probe.Result)
 	// Started reports whether the container's probe of this kind has passed in the present term.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net/http"
 	"path"
 	"strings"
 	"time"
@@ -51,7 +50,6 @@ type reason struct {
 	maxDelay    time.Duration // from the first change to latest
 	unconfirmed bool          // a write without a reply may still change the annotation
 	failed      bool          // the last write failed
-	refused     bool          // an admission policy has refused the last write
 }
 
 // due records the candidate's present reason, and returns how long to wait before the next write.
@@ -78,12 +76,10 @@ func (r *reason) succeeded() {
 	r.published = r.current
 	r.unconfirmed = false
 	r.failed = false
-	r.refused = false
 }
 
-func (r *reason) postpone(unconfirmed, policy bool) {
+func (r *reason) postpone(unconfirmed bool) {
 	r.unconfirmed = r.unconfirmed || unconfirmed
-	r.refused = policy
 	r.settled = time.Now().Add(reasonRetry)
 	r.latest = r.settled
 }
@@ -98,9 +94,8 @@ func (p *Publisher) publishReason(ctx context.Context, src Source, lead election
 	patchCtx, cancel := p.untilOutdated(ctx, src, 0, outdated)
 	defer cancel()
 
-	annotated := map[string]any{annotations.Reason: annotationOf(lead.Reason)}
-	if !p.reason.refused { // after a rollback of the chart, its policy does not know this annotation
-		annotated[annotations.WaitedFor] = annotationOf(holderPod(lead))
+	annotated := map[string]any{
+		annotations.Reason: annotationOf(lead.Reason), annotations.WaitedFor: annotationOf(holderPod(lead)),
 	}
 	request := p.request(map[string]any{"metadata": map[string]any{"uid": p.cfg.Pod.UID, "annotations": annotated}})
 	request.BeforeSend = func() error {
@@ -117,7 +112,7 @@ func (p *Publisher) publishReason(ctx context.Context, src Source, lead election
 	case isGone(err):
 		p.update(func() { p.end(err) })
 	default:
-		p.reason.postpone(mayBeApplied(err), statusCode(err) == http.StatusUnprocessableEntity)
+		p.reason.postpone(mayBeApplied(err))
 		p.logReasonFailure(err)
 	}
 }

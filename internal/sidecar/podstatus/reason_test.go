@@ -219,19 +219,3 @@ func TestAStandbyNamesAHolderOfItsOwnNamespace(t *testing.T) {
 		})
 	}
 }
-
-func TestTheReasonPassesThePolicyOfAnOlderChart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, c := newFakeAPIServer(), newFakeCandidate()
-		p.setFault(func(req *http.Request) *http.Response {
-			if body := p.requests[len(p.requests)-1]; !strings.Contains(body, annotations.WaitedFor) {
-				return p.apply(req)
-			}
-			return refuse(http.StatusUnprocessableEntity, "Invalid", "denied by a policy")(req)
-		})
-		c.heldBy("orders-0")
-		startPublisher(t, p, c, false)
-		time.Sleep(settles + reasonRetry)
-		expectReason(t, p, "held by orders-0")
-	})
-}

@@ -26,7 +26,7 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 		return nil, nil
 	}
 
-	api, err := newAPI(opt)
+	api, err := apiserver.InCluster(opt.ServiceAccountDir)
 	if err != nil {
 		return nil, err
 	}
@@ -50,20 +50,13 @@ func newKubernetes(opt *config.Config, log logr.Logger) (*kubernetes, error) {
 	return &kubernetes{publisher: publisher, recorder: recorder}, nil
 }
 
-func newAPI(opt *config.Config) (*apiserver.Client, error) {
-	if opt.Kubeconfig != "" {
-		return apiserver.FromKubeconfig(opt.Kubeconfig)
-	}
-	return apiserver.InCluster(opt.ServiceAccountDir)
-}
-
 // newTokens returns the source of fencing tokens for --fencing=kubernetes. For other values, it
 // returns nil.
 func newTokens(opt *config.Config) (election.TokenSource, error) {
 	if opt.Fencing != config.FencingKubernetes {
 		return nil, nil
 	}
-	api, err := newAPI(opt)
+	api, err := apiserver.InCluster(opt.ServiceAccountDir)
 	if err != nil {
 		return nil, err
 	}

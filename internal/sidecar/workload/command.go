@@ -63,7 +63,7 @@ func (c *Command) locked(do func(now time.Duration) bool) (result bool) {
 // returns false if too many are connected.
 func (c *Command) Connect(id string) (disconnect func(), ok bool) {
 	leadsContainer := reachContainer(id) == nil
-	ok = c.locked(func(time.Duration) bool { return c.commands.Connect(id) })
+	ok = c.locked(func(now time.Duration) bool { return c.commands.Connect(now, id) })
 	disconnect = sync.OnceFunc(func() {
 		c.change(func(time.Duration) { c.commands.Disconnect(id) })
 		// A closed connection confirms no stop. But the kernel kills all processes of a container with
@@ -129,14 +129,6 @@ func (c *Command) Failed() {
 // Confirm records that all processes of a command are gone.
 func (c *Command) Confirm(s permits.Start) {
 	c.change(func(now time.Duration) { c.commands.Confirm(now, s) })
-}
-
-// OpenLifeline counts the command of a podlease exec without permits as living until the caller
-// calls end. It returns false if too many live.
-func (c *Command) OpenLifeline(id string) (end func(), ok bool) {
-	ok = c.locked(func(time.Duration) bool { return c.commands.OpenLifeline(id) })
-	end = sync.OnceFunc(func() { c.change(func(time.Duration) { c.commands.CloseLifeline(id) }) })
-	return end, ok
 }
 
 // Alive records a heartbeat.

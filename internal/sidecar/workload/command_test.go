@@ -70,27 +70,12 @@ func TestPodleaseExecIsFrozenIfItsHeartbeatsStopAndNoCommandLives(t *testing.T) 
 		}
 		want(time.Hour, false, "no program is connected")
 		_, _ = c.Connect("one")
-		want(time.Hour, false, "an older version sends no heartbeats")
 		c.Alive("one")
 		want(2*time.Second, false, "only one heartbeat is missing")
-		end, _ := c.OpenLifeline("one")
-		want(time.Hour, false, "its command lives")
-		end()
+		time.Sleep(time.Hour)
 		c.Alive("another")
 		want(0, true, "it has been silent for an hour")
 		c.Alive("one")
 		want(0, false, "it answers again")
 	})
-}
-
-func TestCommandOfAKilledPodleaseExecStillCounts(t *testing.T) {
-	var c workload.Command
-	end, _ := c.OpenLifeline("killed")
-	_, _ = c.Connect("next")
-	if !c.Live() || !c.OthersRun("next") {
-		t.Error("the command does not count while it lives")
-	}
-	if end(); c.Live() || c.OthersRun("next") {
-		t.Error("the command counts after its end")
-	}
 }

@@ -33,12 +33,6 @@ const GraceFlag = "--grace-period=30s"
 // Pair is the two candidates of a lock.
 type Pair struct {
 	Holder, Standby Setup
-	// Short says that the holder's programs give a command only the stop budget, so that faults must
-	// come earlier to hit the stop.
-	Short bool
-	// Heard delays each fault until the command has got its signal. Leave it false unless the holder's
-	// sidecar fails RunUnheard.
-	Heard bool
 }
 
 // trial is one lock and one fault.
@@ -66,7 +60,7 @@ func Run(ctx context.Context, seed uint64, pairs ...Pair) []float64 {
 		pairs[t.pair].Standby.start(t.holder.lock, "standby", nodes, t.journal)
 	}
 
-	run(ctx, schedule(ctx, trials, pairs))
+	run(ctx, schedule(ctx, trials))
 	for _, t := range trials {
 		eventually(ctx, t.holder.stops).Should(BeFalse(), "%s: the first command does not end", t.name)
 		t.writes = len(t.journal.Writes())
@@ -99,9 +93,6 @@ func draw(seed uint64, pairs []Pair) (trials []*trial) {
 	for i, pair := range pairs {
 		for _, f := range faults(pair.Holder) {
 			latest := stopLength - ttl // the stop outlasts the lease of a holder that the fault cuts off
-			if pair.Short {
-				latest = stopBudget / 2
-			}
 			t := &trial{pair: i, fault: f, at: between(0, latest), lasts: between(ttl/2, 3*ttl/2)}
 			t.name = fmt.Sprintf("%s, after %v for %v (%s)", f.name, t.at, t.lasts, pair.Holder.Name)
 			t.journal = exectest.NewJournal(GinkgoTB())
@@ -116,14 +107,9 @@ type step struct {
 	do func()
 }
 
-func schedule(ctx context.Context, trials []*trial, pairs []Pair) (steps []step) {
+func schedule(ctx context.Context, trials []*trial) (steps []step) {
 	for _, t := range trials {
-		begin := func() {
-			if pairs[t.pair].Heard {
-				eventually(ctx, func() bool { return t.journal.LongestStop() > 0 || !t.holder.stops() }).Should(BeTrue())
-			}
-			t.fault.begin(t.holder)
-		}
+		begin := func() { t.fault.begin(t.holder) }
 		steps = append(steps,
 			step{0, func() { t.holder.endTerm(ctx) }},
 			step{t.at, begin},

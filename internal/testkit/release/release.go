@@ -16,13 +16,21 @@ import (
 )
 
 //go:embed releases.txt
-var list string
+var releases string
+
+//go:embed formats.txt
+var formats string
 
 // Release is a released commit.
 type Release struct{ Name, Commit string }
 
 // All returns the releases, the oldest first.
-func All() []Release {
+func All() []Release { return parse(releases) }
+
+// Formats returns the commits before the first release that have introduced a stored format.
+func Formats() []Release { return parse(formats) }
+
+func parse(list string) []Release {
 	var all []Release
 	for line := range strings.Lines(list) {
 		if name, commit, _ := strings.Cut(strings.TrimSpace(line), " "); name != "" && name != "#" {
@@ -40,7 +48,7 @@ func Last() Release {
 
 // Named returns the release with this name.
 func Named(name string) (Release, error) {
-	for _, r := range All() {
+	for _, r := range append(Formats(), All()...) {
 		if r.Name == name {
 			return r, nil
 		}

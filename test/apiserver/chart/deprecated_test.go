@@ -3,16 +3,12 @@ package chart_test
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/podlease/podlease/internal/testkit/release"
 
 	. "github.com/onsi/gomega"
 )
-
-// firstRelease has the deprecated values.
-var firstRelease = release.All()[0]
 
 // releasedChart returns the folder with the chart of a release.
 func releasedChart(t *testing.T, r release.Release) string {
@@ -54,29 +50,6 @@ func TestTemplatesNeedNoKeyThatAReleaseLacks(t *testing.T) {
 		const more = "--set=quorums.own.nodes={a:1},quorums.own.secretName=own,networkPolicy.enabled=true," +
 			"metrics.podMonitor.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
 		g.Expect(manifests(t, reusing, more)).To(Equal(manifests(t, chart, "--values", values, more)), r.Name)
-	}
-}
-
-func TestAddedValuesAreCopiesOfTheDefaults(t *testing.T) {
-	NewWithT(t).Expect(manifests(t, chart, "--values", chart+"/added-values.yaml")).To(Equal(manifests(t, chart)))
-}
-
-func TestDeprecatedValuesActLikeTheirSuccessors(t *testing.T) {
-	values := []string{
-		"image.repository=r.example/c", "image.tag=7", "image.pullPolicy=Never", "resources.requests.cpu=1",
-		"resources.limits=null", "nodeSelector.disk=ssd", "tolerations[0].operator=Exists", "affinity.nodeAffinity.a=b",
-		"topologySpreadConstraints[0].maxSkew=2", "priorityClassName=high", "podAnnotations.a=b", "podLabels.c=d",
-		"serviceAccount.annotations.e=f", "podDisruptionBudget.enabled=false",
-	}
-	for name, c := range map[string]struct{ given, want string }{
-		"values that kept their names": {"controller." + strings.Join(values, ",controller."), strings.Join(values, ",")},
-		"no replicas":                  {"controller.replicas=0", "replicaCount=0"},
-		"a changed successor wins": {
-			"controller.replicas=3,replicaCount=0,controller.image.tag=a,image.tag=b", "replicaCount=0,image.tag=b",
-		},
-		"fields of both add up": {"controller.podLabels.a=b,podLabels.c=d", "podLabels.a=b,podLabels.c=d"},
-	} {
-		NewWithT(t).Expect(manifests(t, chart, "--set", c.given)).To(Equal(manifests(t, chart, "--set", c.want)), name)
 	}
 }
 

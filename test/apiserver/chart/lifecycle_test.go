@@ -21,7 +21,7 @@ import (
 )
 
 // secondRelease does not shorten long names, and keeps no policy.
-var secondRelease = release.All()[1]
+var secondRelease = release.Formats()[1]
 
 // keptPolicies are the kinds of policies that an uninstall may keep.
 const keptPolicies = "validatingadmissionpolicy,validatingadmissionpolicybinding,networkpolicy"
@@ -64,8 +64,6 @@ func runStories(t *testing.T, helm string) {
 		"failurePolicy=Ignore turns the refusal off":                               followsFailurePolicy,
 		"an upgrade can turn the kept policies off":                                turnsPoliciesOff,
 		"the refusal survives a rollback":                                          survivesRollback,
-		"a rollback removes the webhook for standbys":                              removesStandbysWebhook,
-		"an upgrade reuses the values of the first release":                        reusesFirstValues,
 		"a parent chart cannot create a Pod before the webhook":                    guardsParent,
 		"a parent chart cannot create a Pod whose mode an old webhook ignores":     guardsModesOfParent,
 		"an upgrade keeps the authority that the controller wrote":                 keepsAuthority,
@@ -149,26 +147,15 @@ func turnsPoliciesOff(i installation) {
 }
 
 func survivesRollback(i installation) {
-	for _, r := range []release.Release{secondRelease, beforeModes, release.Last()} {
-		i.removeAll()
-		i.installReleased(r)
-		i.install(chart, "--reuse-values")
-		i.helm("rollback", "podlease")
-		i.install(chart)
-		i.helm("rollback", "podlease")
-		i.removeWebhook()
-		i.guardsModes()
-		i.helm("uninstall", "podlease")
-		i.refuses(podWith("true", ""), withMode(podWith("", "")))
-	}
-}
-
-func reusesFirstValues(i installation) {
-	i.installReleased(firstRelease, "--set=controller.replicas=3,controller.image.tag=old")
-	i.install(chart, "--reuse-values", "--set=image.tag=new")
+	i.installReleased(release.Last())
 	i.install(chart, "--reuse-values")
-	i.Expect(i.kubectl("get", "deployment", "--output=jsonpath={..spec.replicas} {..image}")).
-		To(HaveExactElements("3", "ghcr.io/podlease/podlease-controller:new"))
+	i.helm("rollback", "podlease")
+	i.install(chart)
+	i.helm("rollback", "podlease")
+	i.removeWebhook()
+	i.guardsModes()
+	i.helm("uninstall", "podlease")
+	i.refuses(podWith("true", ""), withMode(podWith("", "")))
 }
 
 func guardsParent(i installation) {

@@ -15,7 +15,7 @@ import (
 )
 
 // beforeModes is the last release whose webhook and policies know no modes.
-var beforeModes = release.All()[2]
+var beforeModes = release.Formats()[2]
 
 // withMode sets the mode worker.
 func withMode(pod *corev1.Pod) *corev1.Pod {
@@ -27,7 +27,7 @@ func withMode(pod *corev1.Pod) *corev1.Pod {
 func (i installation) injected(pod *corev1.Pod) *corev1.Pod {
 	pod.Spec.ServiceAccountName, pod.Spec.Containers[0].Command = "default", []string{"/app"}
 	result := injection.Inject(pod, podplan.Request{Namespace: pod.Namespace}, injection.Settings{
-		Image: "sidecar", ToolImage: "tool",
+		Image:   "sidecar",
 		Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"redis"}}},
 	})
 	i.Expect(result.Refusal).NotTo(HaveOccurred())

@@ -1,8 +1,6 @@
 package chart_test
 
 import (
-	"slices"
-
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,7 +15,7 @@ import (
 const redisCounted = 70
 
 // withoutStopDelay is the last release whose Redis Pods stop at once.
-var withoutStopDelay = release.All()[4]
+var withoutStopDelay = release.Formats()[4]
 
 func (i installation) redisSet() *appsv1.StatefulSet {
 	i.t.Helper()
@@ -44,7 +42,7 @@ func outlastsDNSCache(i installation) {
 	i.install(chart)
 	i.Expect(i.redisSet().Spec.Template).To(Equal(first.Spec.Template), "an upgrade without a change")
 
-	for _, values := range []string{"--reuse-values", "--reset-values"} {
+	for _, values := range []string{"--reset-then-reuse-values", "--reset-values"} {
 		i.removeAll()
 		i.installReleased(withoutStopDelay)
 		released := i.redisSet().Spec.Template
@@ -54,10 +52,6 @@ func outlastsDNSCache(i installation) {
 		i.Expect(overlapOf(upgraded.Spec, released.Spec)).To(BeNumerically(">=", redisCounted), "a rollback")
 		i.install(chart, values)
 		i.Expect(i.redisSet().Spec.Template).To(Equal(upgraded), "a second upgrade")
-
-		// Helm cannot tell an earlier default from a value of the user, so --reuse-values keeps the limit.
-		config := i.kubectl("get", "configmap/podlease-controller", "--output=jsonpath={.data.config\\.yaml}")
-		i.Expect(slices.Contains(config, "cpu:")).To(Equal(values == "--reuse-values"), "sidecar.cpu with %s", values)
 	}
 
 	// Both delays together would take three Pods beyond the five minutes for which Helm waits.

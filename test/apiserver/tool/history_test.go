@@ -21,11 +21,6 @@ var _ = Describe("podlease history", func() {
 			{Holder: ns + "/web-a", Start: at(20), End: at(30), Cause: cause.RedisQuorum, Killed: new(true)},
 			{Holder: ns + "/web-a", Start: at(75)},
 		}}
-		pod{ns, "web", "web-old", "standby", answersAs("standby", ""), nil}.create(ctx)
-		r := podlease(ctx, "history", ns+"/web")
-		Expect(r.code).To(BeZero(), r.stderr)
-		Expect(r.stdout).To(MatchRegexp(`no known term\n.*web-old has an older sidecar`))
-
 		pod{ns, "web", "web-a", "active", s, func(p *corev1.Pod) { p.Spec.NodeName = "machine-1" }}.create(ctx)
 		Expect(podlease(ctx, "history", ns+"/web").stdout).To(And(
 			MatchRegexp(`/gone +unknown +before .* ~.* expired +unknown +up to ~10s\n`+

@@ -12,9 +12,8 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// An upgrade from the first release needs the steps in docs/upgrade.md#from-17816d3.
 var _ = Describe("Workloads", Label("upgrade"), ownCluster, func() {
-	for _, r := range release.All()[1:] {
+	for _, r := range release.All() {
 		Describe("of release "+r.Name, Label("from-"+r.Name), Ordered, func() { specsOfUpgrade(r) })
 	}
 })

@@ -52,10 +52,5 @@ var _ = Describe("podlease status with --redis and a namespace", func() {
 		}
 		Expect(run(ctx, "status", redisFlag(servers...), api, "-n", "shop", "shop/orders").stdout).
 			To(ContainSubstring("shop/orders-1"))
-
-		By("reading the label of the deprecated --role-label")
-		r = run(ctx, "status", redisFlag(servers...), api, "-n=shop", "-o=json", "--role-label=example.com/role")
-		Expect(r.code).To(BeZero(), r.stderr)
-		Expect(statusReport(r).Locks[0].Pods[1].Agrees).To(BeTrue())
 	}, SpecTimeout(behaviour.Timeout))
 })

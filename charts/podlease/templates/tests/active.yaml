@@ -1,4 +1,3 @@
-{{- include "podlease.upgradeValues" . -}}
 {{- if .Values.tests.enabled }}
 # The controller adds the sidecar to this Pod. The Pod succeeds as soon as it is active.
 apiVersion: v1
