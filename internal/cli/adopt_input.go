@@ -18,9 +18,11 @@ import (
 
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/internal/cli/adopt"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/manifest"
+	"github.com/podlease/podlease/internal/cli/shortlist"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -38,7 +40,7 @@ func parseWorkloadName(args []string) (workloadName, error) {
 	}
 	return workloadName{}, &settings.Error{Text: fmt.Sprintf("adopt: %q is not a workload: want KIND/NAME, such as "+
 		"deployment/orders, with the kind deployment, statefulset, daemonset, cronjob or job; or --filename",
-		plaintext.HidePasswords(text))}
+		redact.Passwords(text))}
 }
 
 func (n workloadName) matches(w advice.Workload) bool {
@@ -131,7 +133,7 @@ func readRollouts(ctx context.Context, k *cluster.Cluster, d *appsv1.Deployment)
 }
 
 func rejectFile(name string, err error) error {
-	return &settings.Error{Flag: "filename", Text: fmt.Sprintf("--filename %q: %v", plaintext.HidePasswords(name), err)}
+	return &settings.Error{Flag: "filename", Text: fmt.Sprintf("--filename %q: %v", redact.Passwords(name), err)}
 }
 
 func (o *adoptOptions) readFiles(ctx context.Context) (objects []metav1.Object, err error) {
@@ -160,12 +162,12 @@ func (o *adoptOptions) warnAboutKustomizations(files []string) {
 	var ignored []string
 	for _, file := range files {
 		if manifest.IsKustomization(file) {
-			ignored = append(ignored, plaintext.Escape(plaintext.HidePasswords(file)))
+			ignored = append(ignored, plaintext.Escape(redact.Passwords(file)))
 		}
 	}
 	if len(ignored) > 0 {
 		fmt.Fprintf(o.stderr, "warning: adopt does not apply %s, so it may not see the workload that you deploy: "+
-			"run kubectl kustomize DIR | podlease adopt -f -\n", plaintext.Some(ignored, adopt.MaxNamed))
+			"run kubectl kustomize DIR | podlease adopt -f -\n", shortlist.Of(ignored, adopt.MaxNamed))
 	}
 }
 
@@ -178,7 +180,7 @@ func (o *adoptOptions) readManifest(ctx context.Context, name workloadName) (f a
 	f.Skipped = skipped(objects, name)
 	if f.Workload, err = pickWorkload(objects, name, o.Namespace); err != nil {
 		if len(f.Skipped) > 0 {
-			err = fmt.Errorf("%w; adopt skips %s", err, plaintext.Some(f.Skipped, adopt.MaxNamed))
+			err = fmt.Errorf("%w; adopt skips %s", err, shortlist.Of(f.Skipped, adopt.MaxNamed))
 		}
 		return f, rejectFile(strings.Join(o.filenames, ", "), err)
 	}
@@ -247,5 +249,5 @@ func pickWorkload(objects []metav1.Object, name workloadName, namespace string) 
 	case len(names) == 0:
 		return nil, errors.New("it has no workload: want a Deployment, StatefulSet, DaemonSet, CronJob or Job")
 	}
-	return nil, fmt.Errorf("%d workloads match: name one of %s", len(found), plaintext.Some(names, adopt.MaxNamed))
+	return nil, fmt.Errorf("%d workloads match: name one of %s", len(found), shortlist.Of(names, adopt.MaxNamed))
 }

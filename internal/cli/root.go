@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/exec/execcmd"
@@ -103,7 +103,7 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return c.Help()
 	}
-	text := fmt.Sprintf("unknown command %q: ", plaintext.Redact(args[0]))
+	text := fmt.Sprintf("unknown command %q: ", redact.Address(args[0]))
 	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
 		return &settings.Error{Text: text + "did you mean " + strings.Join(near, " or ") + "?"}
 	}

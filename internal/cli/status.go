@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -135,10 +136,10 @@ func (o *statusOptions) source(flags *settings.Flags, names []string) (
 	collect func(context.Context) (report, error), end func(), err error,
 ) {
 	for _, name := range names {
-		if plaintext.HidePasswords(name) != name { // the report would show it
+		if redact.Passwords(name) != name { // the report would show it
 			return nil, nil, &settings.Error{Text: fmt.Sprintf(
 				"status: %q is a URL with a password: want the name of a lock; use --redis and --password-file for Redis nodes",
-				plaintext.Redact(name))}
+				redact.Address(name))}
 		}
 	}
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/manifest"
+	"github.com/podlease/podlease/internal/cli/shortlist"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
@@ -21,7 +21,7 @@ const sidecarEgress = "DNS, the Redis nodes and the API server"
 func (p *planner) openEgress() {
 	if names := p.today.EgressPolicies(p.cluster); len(names) > 0 {
 		p.Steps = append(p.Steps, byHand("Allow the Pods to reach %s. NetworkPolicy %s limits their egress.",
-			sidecarEgress, plaintext.Some(names, MaxNamed)))
+			sidecarEgress, shortlist.Of(names, MaxNamed)))
 	}
 }
 
@@ -61,7 +61,7 @@ func (p *planner) warnAboutForeignPolicies() {
 			strings.Join(forClients, " and "), p.Kind, strings.Join(forPeers, " and "), ingress)
 	}
 	p.warn("adopt cannot judge %s: if such a policy limits these Pods or their clients, first allow %s; "+
-		"also let the Pods reach %s", plaintext.Some(names, MaxNamed), ingress, sidecarEgress)
+		"also let the Pods reach %s", shortlist.Of(names, MaxNamed), ingress, sidecarEgress)
 }
 
 // openPorts puts the missing NetworkPolicies before all other steps, and ends the way back with their

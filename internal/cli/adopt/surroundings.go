@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/cli/shortlist"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -18,7 +18,7 @@ const MaxNamed = 20
 // warnAboutInput finds signs that the user has meant another workload.
 func (p *planner) warnAboutInput() {
 	if len(p.Skipped) > 0 {
-		p.warn("adopt skips %s", plaintext.Some(p.Skipped, MaxNamed))
+		p.warn("adopt skips %s", shortlist.Of(p.Skipped, MaxNamed))
 	}
 	switch {
 	case p.Helm == nil || p.Workload.GetUID() != "":

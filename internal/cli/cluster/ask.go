@@ -5,8 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 )
@@ -68,23 +69,22 @@ func askAll[T any](
 	ctx context.Context, c *Cluster, candidates []Candidate, ask func(context.Context, sidecarclient.Client) (T, error),
 ) ([]T, []error) {
 	replies, errs := make([]T, len(candidates)), make([]error, len(candidates))
-	places := make(chan struct{}, parallel)
-	var asking sync.WaitGroup
+	var asking errgroup.Group
+	asking.SetLimit(parallel)
 	for i, candidate := range candidates {
 		if reason := candidate.NotRunning(); reason != "" {
 			_, initFailure := candidate.FailingInit()
 			errs[i] = errors.New(cmp.Or(initFailure, "the sidecar does not run: "+reason))
 			continue
 		}
-		places <- struct{}{}
-		asking.Go(func() {
-			defer func() { <-places }()
+		asking.Go(func() error {
 			ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, fmt.Errorf("no reply within %v", askTimeout))
 			defer cancel()
 			url := c.proxyURL(candidate.Namespace, candidate.Name, candidate.Port())
 			replies[i], errs[i] = ask(ctx, sidecarclient.Client{URL: url, HTTP: podProxy{c.http}})
+			return nil
 		})
 	}
-	asking.Wait()
+	_ = asking.Wait() // errs has the errors
 	return replies, errs
 }

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/agnivade/levenshtein"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // Scope selects the namespaces in which Find looks for candidates.
@@ -153,7 +153,7 @@ func near(candidates []Candidate, name string) []string {
 	last := func(name string) string { return name[strings.LastIndex(name, "/")+1:] }
 	difference := map[string]int{}
 	for _, c := range candidates {
-		d := podsettings.Distance(last(name), last(c.Lock))
+		d := levenshtein.ComputeDistance(last(name), last(c.Lock))
 		if d <= max(2, len(last(name))/3) {
 			difference[c.Lock] = d
 		}

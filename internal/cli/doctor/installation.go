@@ -13,9 +13,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/shortlist"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/placement"
 )
@@ -153,4 +153,4 @@ func (e *examination) report(p problem, verdict redischeck.Verdict, advice, form
 const maxNamed = 3
 
 // some names a few objects, and counts the others.
-func some(names []string) string { return plaintext.Some(names, maxNamed) }
+func some(names []string) string { return shortlist.Of(names, maxNamed) }

@@ -26,7 +26,7 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/textfile"
 )
 
 // Limits of a manifest. Charts with many CRDs have some MB, and some dozen levels.
@@ -54,7 +54,7 @@ func Read(from io.Reader) ([]metav1.Object, error) {
 	if len(text) > maxSize {
 		return nil, fmt.Errorf("it is too large: want at most %d MiB", maxSize>>20)
 	}
-	documents := utilyaml.NewYAMLReader(bufio.NewReader(strings.NewReader(plaintext.Clean(string(text)) + "\n")))
+	documents := utilyaml.NewYAMLReader(bufio.NewReader(strings.NewReader(textfile.Decode(string(text)) + "\n")))
 	var r reader
 	for n := 1; ; n++ {
 		document, err := documents.Read()

@@ -45,7 +45,7 @@ func (e *examination) runIDs(ctx context.Context) (ids []string) {
 }
 
 func runID(ctx context.Context, client *redis.Client) string {
-	return parseInfo(client.Info(ctx, "server").Val())["run_id"]
+	return client.InfoMap(ctx, "server").Item("Server", "run_id")
 }
 
 // eachAddress returns options for each address of the name at which a server answers, or else the given

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
@@ -29,7 +29,7 @@ func clientOptions(ctx context.Context, cfg redisnode.Config) (redis.Options, er
 		return redis.Options{}, err
 	}
 
-	redis.SetLogger(discard{}) // the client also returns its errors
+	logging.Disable() // the client also returns its errors
 	options := redis.Options{
 		Network: address.Network, Addr: address.Endpoint, DB: address.DB, MaxRetries: -1, DisableIdentity: true,
 		DialTimeout: clientTimeout, DialerRetries: 1, ReadTimeout: clientTimeout, WriteTimeout: clientTimeout,
@@ -45,25 +45,5 @@ func clientOptions(ctx context.Context, cfg redisnode.Config) (redis.Options, er
 			return redis.Options{}, err
 		}
 	}
-
-	user, password := plaintext.Credentials(options.Username, options.Password)
-	cleaned := user != options.Username || password != options.Password
-	if cleaned && refusesLogin(ctx, options) { // as a redisnode.Node does
-		options.Username = user
-		options.Password = password
-	}
 	return options, nil
 }
-
-func refusesLogin(ctx context.Context, options redis.Options) bool {
-	client := redis.NewClient(&options)
-	defer client.Close()
-	err := client.Ping(ctx).Err()
-	return err != nil && !redis.IsPermissionError(err)
-}
-
-// discard is a logger for go-redis that writes nothing.
-type discard struct{}
-
-// Printf implements the logger of go-redis.
-func (discard) Printf(context.Context, string, ...any) {}

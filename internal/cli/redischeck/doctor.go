@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
@@ -69,7 +69,7 @@ type Health struct {
 func (h *Health) Reachable() bool { return h.reachable }
 
 func (h *Health) add(name string, v Verdict, found, advice string) {
-	h.Checks = append(h.Checks, Check{Name: name, Verdict: v, Found: plaintext.Reply(found), Advice: advice})
+	h.Checks = append(h.Checks, Check{Name: name, Verdict: v, Found: redact.Reply(found), Advice: advice})
 	h.Verdict = worse(h.Verdict, v)
 }
 
@@ -150,11 +150,11 @@ func (e *examination) run(ctx context.Context) {
 		return // each further check would mix the servers, and blame the ACL for lost notices
 	}
 
-	info, err := e.readInfo(ctx)
-	e.eligibility(info)
-	if err != nil {
+	if info, err := e.readInfo(ctx); err != nil {
+		e.eligibility("")
 		e.health.add("version", Warning, fmt.Sprintf("unknown: %v", err), "allow the user to run INFO (+info)")
 	} else {
+		e.eligibility(cmp.Or(info.Item("Replication", "connected_slaves"), "0"))
 		e.version(info)
 		e.persistence(info)
 	}
@@ -211,8 +211,8 @@ func median(d []time.Duration) time.Duration {
 	return sorted[len(sorted)/2]
 }
 
-func (e *examination) eligibility(info map[string]string) {
-	replicas := cmp.Or(info["connected_slaves"], "0")
+// eligibility gets the number of replicas from INFO, or an empty string if INFO has failed.
+func (e *examination) eligibility(replicas string) {
 	switch reason, known := e.node.Fitness(); {
 	case reason != "":
 		e.health.add("independent", Unfit, reason, "use independent servers that keep every key while they run: "+
@@ -220,7 +220,7 @@ func (e *examination) eligibility(info map[string]string) {
 	case !known:
 		e.health.add("independent", Warning, "the user may not run INFO, so the role of the server is unknown",
 			"allow the user to run INFO (+info)")
-	case info == nil:
+	case replicas == "":
 		e.health.add("independent", Warning, "the server has not said whether it has replicas", "run doctor again")
 	case replicas != "0":
 		e.health.add("independent", Warning, "is a primary with replicas: "+replicas,

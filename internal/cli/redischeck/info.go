@@ -5,39 +5,28 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // oldestMajor is the oldest major version of Redis that the tests use.
 const oldestMajor = 7
 
 // readInfo returns the fields of INFO.
-func (e *examination) readInfo(ctx context.Context) (map[string]string, error) {
+func (e *examination) readInfo(ctx context.Context) (*redis.InfoCmd, error) {
 	client, err := connect(ctx, e.cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	text, err := client.Info(ctx).Result()
-	if err != nil {
-		return nil, err
-	}
-	return parseInfo(text), nil
+	info := client.InfoMap(ctx)
+	return info, info.Err()
 }
 
-func parseInfo(text string) map[string]string {
-	fields := map[string]string{}
-	for line := range strings.Lines(text) {
-		if name, value, found := strings.Cut(strings.TrimSpace(line), ":"); found {
-			fields[name] = value
-		}
-	}
-	return fields
-}
-
-func (e *examination) version(fields map[string]string) {
+func (e *examination) version(info *redis.InfoCmd) {
 	kind := "Redis"
-	version := fields["redis_version"]
-	if v := fields["valkey_version"]; v != "" {
+	version := info.Item("Server", "redis_version")
+	if v := info.Item("Server", "valkey_version"); v != "" {
 		kind = "Valkey"
 		version = v
 	}
@@ -52,9 +41,9 @@ func (e *examination) version(fields map[string]string) {
 
 // persistence reports whether the node keeps its data. The node is eligible in either case, because
 // the quarantine takes effect when a node loses its keys.
-func (e *examination) persistence(fields map[string]string) {
+func (e *examination) persistence(info *redis.InfoCmd) {
 	found := "no append-only file"
-	if fields["aof_enabled"] == "1" {
+	if info.Item("Persistence", "aof_enabled") == "1" {
 		found = "an append-only file"
 	}
 	e.health.add("persistence", Fit, found+"; the quarantine protects locks if a restart loses keys", "")

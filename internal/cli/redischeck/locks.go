@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
@@ -95,7 +96,7 @@ func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quaranti
 	}
 
 	reason, _ := node.Fitness()
-	v.Ineligible = plaintext.Reply(reason)
+	v.Ineligible = redact.Reply(reason)
 	v.LatencyMs = float64(r.took().Microseconds()) / 1000
 	v.FencingToken = r.Fence
 	v.QuarantineMs = r.quarantineLeft(quarantine).Milliseconds()
@@ -239,7 +240,7 @@ func scanError(ctx context.Context, node *redisnode.Node, names Names, err error
 		}
 	}
 	return fmt.Errorf("list the locks at Redis node %s: %s: name the locks, or give the user the permission +scan",
-		node.Name(), plaintext.Reply(err.Error()))
+		node.Name(), redact.Reply(err.Error()))
 }
 
 func scan(ctx context.Context, cfg redisnode.Config, prefix string) ([]string, error) {

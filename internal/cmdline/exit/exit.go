@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/lease/naming"
 )
@@ -50,7 +51,7 @@ func Report(err error, program string, stderr io.Writer) int {
 		return OK
 	}
 	line := strings.Join(strings.Fields(err.Error()), " ")
-	fmt.Fprintf(stderr, "%s: %s\n", program, plaintext.Escape(plaintext.HidePasswords(line)))
+	fmt.Fprintf(stderr, "%s: %s\n", program, plaintext.Escape(redact.Passwords(line)))
 	return codeOf(err)
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 )
 
 // watchedValue notes which argument follows its flag, because the user may have meant that
@@ -45,7 +45,7 @@ func (f *Flags) checkArguments() (err error) {
 		}
 		if advice := w.stray(w.value, arguments[w.next]); advice != "" {
 			err = &Error{Flag: flag.Name, Text: fmt.Sprintf(`%q is not read as a value of --%s: %s; `+
-				`if it is an argument, put "--" before it`, plaintext.Redact(arguments[w.next]), flag.Name, advice)}
+				`if it is an argument, put "--" before it`, redact.Address(arguments[w.next]), flag.Name, advice)}
 		}
 	})
 	return err
@@ -56,7 +56,7 @@ func (f *Flags) UnexpectedArgument(argument string) error {
 	if err := f.checkArguments(); err != nil {
 		return err
 	}
-	return &Error{Text: fmt.Sprintf("unexpected argument %q: use flags only, see --help", plaintext.Redact(argument))}
+	return &Error{Text: fmt.Sprintf("unexpected argument %q: use flags only, see --help", redact.Address(argument))}
 }
 
 // strayBool recognizes "--flag false", in which the user has left out the equals sign.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 )
 
 // EnvPrefix begins the names of the environment variables.
@@ -246,5 +246,5 @@ func unknownFlag(err *pflag.NotExistError) error {
 		return &Error{Text: fmt.Sprintf(`unknown flag %q: long names begin with "--", and --help lists all flags`,
 			"-"+string(short[0])+"…")}
 	}
-	return &Error{Text: fmt.Sprintf("unknown flag %q: --help lists all flags", plaintext.Redact(name))}
+	return &Error{Text: fmt.Sprintf("unknown flag %q: --help lists all flags", redact.Address(name))}
 }

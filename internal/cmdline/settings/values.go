@@ -5,15 +5,13 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/podlease/podlease/internal/base/plaintext"
 )
 
 // duration is the value of a flag with a duration, which may have days.
 type duration time.Duration
 
 func (d *duration) Set(s string) error {
-	parsed, err := plaintext.ParseDuration(s)
+	parsed, err := ParseDuration(s)
 	*d = duration(parsed)
 	return err
 }

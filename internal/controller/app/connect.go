@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
@@ -55,26 +56,24 @@ func (a *app) waitForAPIServer(ctx context.Context) error {
 		return fmt.Errorf("create a client for the API server: %w", err)
 	}
 
+	var info *version.Info
 	var logged time.Time
-	for {
-		info, err := a.discover(server)
-		if err == nil {
-			if a.minor, err = strconv.Atoi(strings.TrimRight(info.Minor, "+")); err != nil {
-				return fmt.Errorf("the API server's minor version %q is not a number", info.Minor)
-			}
-			return nil
-		}
-
-		if time.Since(logged) > logAgainAfter {
+	_ = wait.PollUntilContextCancel(ctx, askAgainAfter, true, func(context.Context) (bool, error) {
+		info, err = a.discover(server)
+		if err != nil && time.Since(logged) > logAgainAfter {
 			a.log.Error(err, "waiting for the API server", "address", a.rest.Host)
 			logged = time.Now()
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(askAgainAfter):
-		}
+		return err == nil, nil
+	})
+	if info == nil { // ctx has ended
+		return nil
 	}
+
+	if a.minor, err = strconv.Atoi(strings.TrimRight(info.Minor, "+")); err != nil {
+		return fmt.Errorf("the API server's minor version %q is not a number", info.Minor)
+	}
+	return nil
 }
 
 // discover reads all that the start needs from the API server: its version, and the kinds of the

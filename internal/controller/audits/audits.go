@@ -6,20 +6,14 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // everyMinute calls check now and every minute until ctx ends. It logs errors with the message.
 func everyMinute(ctx context.Context, log logr.Logger, message string, check func(context.Context) error) {
-	tick := time.NewTicker(time.Minute)
-	defer tick.Stop()
-	for {
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
 		if err := check(ctx); err != nil && ctx.Err() == nil {
 			log.Error(err, message)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
+	}, time.Minute)
 }

@@ -3,7 +3,6 @@ package audits
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/go-logr/logr"
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,16 +12,11 @@ import (
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/podlease/podlease/internal/controller/paging"
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
-)
-
-const (
-	missingPage = 50 // each Pod can have 256 KiB of annotations
-	// pageTimeout limits the time for one page. A large cluster has a thousand pages.
-	pageTimeout = 10 * time.Second
 )
 
 // MissingSidecars reports Pods that ask for the sidecar but run without it. They were created while
@@ -90,32 +84,16 @@ func (m *MissingSidecars) removed(ctx context.Context) ([]*metav1.ObjectMeta, er
 func (m *MissingSidecars) notInjected(ctx context.Context) ([]*metav1.ObjectMeta, error) {
 	var out []*metav1.ObjectMeta
 	list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}}
-	for more := ""; ; {
-		if err := m.readPage(ctx, list, more); err != nil {
-			return nil, err
+	err := paging.Each(ctx, m.Live, list, func(pod *metav1.PartialObjectMetadata) error {
+		if lacksSidecar(&pod.ObjectMeta) {
+			out = append(out, pod.ObjectMeta.DeepCopy())
 		}
-		for i := range list.Items {
-			if meta := &list.Items[i].ObjectMeta; lacksSidecar(meta) {
-				out = append(out, meta.DeepCopy())
-			}
-		}
-		more = list.Continue
-		if more == "" {
-			return out, nil
-		}
-	}
-}
-
-// readPage reads the running Pods from one place in the list on.
-func (m *MissingSidecars) readPage(ctx context.Context, list *metav1.PartialObjectMetadataList, from string) error {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
-	defer cancel()
-	err := m.Live.List(ctx, list, client.Limit(missingPage), client.Continue(from),
-		client.MatchingFields{"status.phase": string(corev1.PodRunning)})
+		return nil
+	}, client.MatchingFields{"status.phase": string(corev1.PodRunning)})
 	if err != nil {
-		return fmt.Errorf("list running Pods: %w", err)
+		return nil, fmt.Errorf("list running Pods: %w", err)
 	}
-	return nil
+	return out, nil
 }
 
 func lacksSidecar(meta *metav1.ObjectMeta) bool {

@@ -5,6 +5,7 @@ package conflicts
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,12 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/podlease/podlease/internal/controller/paging"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 )
-
-// pageSize bounds the memory for one reply of the API server, in Pods.
-const pageSize = 50
 
 // Checker compares a new Pod with the stored Pods of its lock.
 type Checker struct {
@@ -86,23 +85,22 @@ func (c Checker) recentRival(ctx context.Context, pod *corev1.Pod) (*corev1.Pod,
 	if err != nil {
 		return nil, err
 	}
-	options := &client.ListOptions{Namespace: nodelist.LockOf(pod).Namespace, LabelSelector: selector, Limit: pageSize}
-	for {
-		var page corev1.PodList
-		if err := c.Live.List(ctx, &page, options); err != nil {
-			return nil, err
+	var rival *corev1.Pod
+	err = paging.Each(ctx, c.Live, &corev1.PodList{}, func(other *corev1.Pod) error {
+		if !rivals(pod, other) {
+			return nil
 		}
-		for n := range page.Items {
-			if rivals(pod, &page.Items[n]) {
-				return &page.Items[n], nil
-			}
-		}
-		options.Continue = page.Continue
-		if page.Continue == "" {
-			return nil, nil
-		}
+		rival = other
+		return errFound
+	}, client.InNamespace(nodelist.LockOf(pod).Namespace), client.MatchingLabelsSelector{Selector: selector})
+	if rival != nil {
+		return rival, nil
 	}
+	return nil, err
 }
+
+// errFound ends a list early.
+var errFound = errors.New("found")
 
 // rivals reports whether the other Pod could be active beside this one.
 func rivals(pod, other *corev1.Pod) bool {

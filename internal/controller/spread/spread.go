@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/controller/machines"
+	"github.com/podlease/podlease/internal/controller/paging"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -27,8 +28,6 @@ import (
 const (
 	// interval is the time between two checks, and the limit for one.
 	interval = 30 * time.Second
-	// pageSize bounds the memory for one reply of the API server, in objects.
-	pageSize = 50
 	// mostExamined bounds the machines whose Pods one check lists.
 	mostExamined = 10
 )
@@ -124,41 +123,29 @@ func (s *Spreader) podsOf(ctx context.Context, set *appsv1.StatefulSet) (pods []
 
 func (s *Spreader) usableMachines(ctx context.Context, pod *corev1.Pod) (map[string]machine, error) {
 	usable := map[string]machine{}
-	selected := client.MatchingLabels(pod.Spec.NodeSelector)
-	for next := ""; ; {
-		var page corev1.NodeList
-		if err := s.Live.List(ctx, &page, selected, client.Limit(pageSize), client.Continue(next)); err != nil {
-			return nil, fmt.Errorf("list Kubernetes nodes: %w", err)
+	err := paging.Each(ctx, s.Live, &corev1.NodeList{}, func(node *corev1.Node) error {
+		if m := machineOf(node); m.accepts(pod) {
+			usable[m.name] = m
 		}
-		for i := range page.Items {
-			if m := machineOf(&page.Items[i]); m.accepts(pod) {
-				usable[m.name] = m
-			}
-		}
-		next = page.Continue
-		if next == "" {
-			return usable, nil
-		}
+		return nil
+	}, client.MatchingLabels(pod.Spec.NodeSelector))
+	if err != nil {
+		return nil, fmt.Errorf("list Kubernetes nodes: %w", err)
 	}
+	return usable, nil
 }
 
 // eachPodOn calls visit for the Pods of a machine. With an empty name, these are the Pods that wait
 // for a machine.
 func (s *Spreader) eachPodOn(ctx context.Context, node string, visit func(*corev1.Pod)) error {
-	selected := client.MatchingFields{"spec.nodeName": node}
-	for next := ""; ; {
-		var page corev1.PodList
-		if err := s.Live.List(ctx, &page, selected, client.Limit(pageSize), client.Continue(next)); err != nil {
-			return fmt.Errorf("list the Pods with spec.nodeName %q: %w", node, err)
-		}
-		for i := range page.Items {
-			visit(&page.Items[i])
-		}
-		next = page.Continue
-		if next == "" {
-			return nil
-		}
+	err := paging.Each(ctx, s.Live, &corev1.PodList{}, func(pod *corev1.Pod) error {
+		visit(pod)
+		return nil
+	}, client.MatchingFields{"spec.nodeName": node})
+	if err != nil {
+		return fmt.Errorf("list the Pods with spec.nodeName %q: %w", node, err)
 	}
+	return nil
 }
 
 // skipFull returns the targets from the first one that has room for the Pod. It examines only some,

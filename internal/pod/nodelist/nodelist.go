@@ -13,6 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
+	"github.com/podlease/podlease/internal/base/textfile"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -69,7 +71,7 @@ func parse(list string) (out []nodes.Node) {
 		return parsed
 	}
 	for text := range strings.SplitSeq(list, ",") {
-		out = append(out, nodes.Node{Name: plaintext.Clean(text)})
+		out = append(out, nodes.Node{Name: textfile.Decode(text)})
 	}
 	return out
 }
@@ -100,7 +102,7 @@ const longestText = 300
 
 // String describes the list in a message.
 func (l List) String() string {
-	text := "[" + plaintext.Escape(plaintext.HidePasswords(l.Nodes)) + "]"
+	text := "[" + plaintext.Escape(redact.Passwords(l.Nodes)) + "]"
 	if l.prefix() != naming.KeyPrefix {
 		text = fmt.Sprintf("key prefix %q on %s", l.KeyPrefix, text)
 	}

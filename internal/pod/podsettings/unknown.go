@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/agnivade/levenshtein"
+
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -71,32 +73,10 @@ func Nearest(name string) string {
 		if k.Author == Podlease {
 			continue
 		}
-		if d := Distance(strings.ToLower(name), k.Name); d < least {
+		if d := levenshtein.ComputeDistance(strings.ToLower(name), k.Name); d < least {
 			best = k.Name
 			least = d
 		}
 	}
 	return best
-}
-
-// Distance returns the Levenshtein distance between a and b.
-func Distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			next := min(row[j+1]+1, row[j]+1, diagonal+cost)
-			diagonal = row[j+1]
-			row[j+1] = next
-		}
-	}
-	return row[len(b)]
 }

@@ -5,10 +5,10 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"regexp"
 	"strconv"
-	"strings"
 	"time"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/cmdline/settings/nodes"
@@ -278,15 +278,6 @@ func validAddress(address string) bool {
 	return err == nil
 }
 
-// labelKey matches a label's key: an optional DNS name with a slash, and a name.
-var labelKey = regexp.MustCompile(`^([a-z0-9]([a-z0-9.-]*[a-z0-9])?/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
-
-func validLabelKey(key string) bool {
-	prefixLength := strings.IndexByte(key, '/') // -1 without a prefix
-	name := key[prefixLength+1:]
-	return prefixLength <= 253 && len(name) <= 63 && labelKey.MatchString(key)
-}
-
 func (c *Config) checkPod(f *settings.Flags) error {
 	if c.Publish == publishAuto {
 		c.Publish = c.automaticPublish(f)
@@ -296,7 +287,7 @@ func (c *Config) checkPod(f *settings.Flags) error {
 		return f.Reject("service-account-dir", c.ServiceAccountDir, directoryAllowed)
 	case c.PodinfoDir != "" && !readableDir(c.PodinfoDir):
 		return f.Reject("podinfo-dir", c.PodinfoDir, directoryAllowed)
-	case !validLabelKey(c.RoleLabel):
+	case len(content.IsLabelKey(c.RoleLabel)) > 0:
 		return f.Reject("role-label", c.RoleLabel, labelAllowed)
 	case c.Publish == PublishKubernetes && c.Identity.PodName == "":
 		return f.Require("pod-name")

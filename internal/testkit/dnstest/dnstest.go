@@ -2,13 +2,13 @@
 package dnstest
 
 import (
-	"bytes"
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"sync/atomic"
 	"testing"
+
+	"golang.org/x/net/dns/dnsmessage"
 )
 
 // Server resolves every name to the same addresses.
@@ -74,45 +74,40 @@ func (s *Server) serve() {
 	}
 }
 
-// reply answers a query with one question (RFC 1035, section 4.1), or returns nil.
+// reply answers a query with one question, or returns nil.
 func (s *Server) reply(query []byte) []byte {
-	const headerSize, responseCode, answerCount, typeA, typeAAAA = 12, 3, 7, 1, 28
-	const serverFailure, nameError = 2, 3
-	nameEnd := headerSize + bytes.IndexByte(query[headerSize:], 0) + 1
-	question := query[headerSize : nameEnd+4]
-	reply := slices.Concat(query[:2], []byte{0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, question)
+	var m dnsmessage.Message
+	if err := m.Unpack(query); err != nil || len(m.Questions) != 1 {
+		return nil
+	}
+	question := m.Questions[0]
+	reply := dnsmessage.Message{Questions: m.Questions, Header: dnsmessage.Header{
+		ID: m.ID, Response: true, Authoritative: true, RecursionDesired: true, RecursionAvailable: true,
+	}}
 
-	switch (*s.handling.Load())(nameOf(question)) {
+	switch (*s.handling.Load())(question.Name.String()) {
 	case Ignore:
 		return nil
 	case Deny:
-		reply[responseCode] |= nameError
-		return reply
+		reply.RCode = dnsmessage.RCodeNameError
 	case Fail:
-		reply[responseCode] |= serverFailure
-		return reply
+		reply.RCode = dnsmessage.RCodeServerFailure
 	case Resolve:
+		reply.Answers = s.resolve(question)
 	}
-
-	for _, answer := range *s.answers.Load() {
-		kind, length := byte(typeAAAA), byte(net.IPv6len)
-		if answer.Is4() {
-			kind, length = typeA, net.IPv4len
-		}
-		if kind == query[nameEnd+1] {
-			reply[answerCount]++
-			ttlAndLength := []byte{0, 0, 0, 0, 0, length}
-			reply = slices.Concat(reply, question, ttlAndLength, answer.AsSlice())
-		}
-	}
-	return reply
+	packet, _ := reply.Pack() // it has only the query's name, and addresses
+	return packet
 }
 
-func nameOf(question []byte) string {
-	var name []byte
-	for rest := question; rest[0] != 0; rest = rest[1+rest[0]:] {
-		name = append(name, rest[1:1+rest[0]]...)
-		name = append(name, '.')
+func (s *Server) resolve(question dnsmessage.Question) (answers []dnsmessage.Resource) {
+	header := dnsmessage.ResourceHeader{Name: question.Name, Class: question.Class}
+	for _, ip := range *s.answers.Load() {
+		switch {
+		case ip.Is4() && question.Type == dnsmessage.TypeA:
+			answers = append(answers, dnsmessage.Resource{Header: header, Body: &dnsmessage.AResource{A: ip.As4()}})
+		case ip.Is6() && question.Type == dnsmessage.TypeAAAA:
+			answers = append(answers, dnsmessage.Resource{Header: header, Body: &dnsmessage.AAAAResource{AAAA: ip.As16()}})
+		}
 	}
-	return string(name)
+	return answers
 }

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 )
 
 // Address says how to reach a node.
@@ -27,8 +27,8 @@ const allowedAddresses = "host:port, redis://[user@]host:port[/db], rediss://[us
 // order mark and white space around the address. It refuses passwords, because logs and metrics
 // show addresses. The error is an [*AddressError].
 func ParseAddress(s string) (Address, error) {
-	s = plaintext.Clean(s)
-	shown := plaintext.Redact(s)
+	s = strings.TrimSpace(strings.TrimPrefix(s, "\ufeff"))
+	shown := redact.Address(s)
 	if !strings.Contains(s, "://") {
 		return hostPort(s, shown)
 	}

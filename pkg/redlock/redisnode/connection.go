@@ -31,7 +31,7 @@ type client struct {
 	*redis.Client
 	conn     *lentConn
 	user     string // see aclUser
-	padded   bool   // the credentials have white space or a byte order mark: see Node.credentials
+	hint     string // for a refused login
 	loggedIn atomic.Bool
 }
 
@@ -45,12 +45,12 @@ const clientBufferSize = 4096
 // requests do. It sends no command that the smallest ACL forbids. It selects no database:
 // initialize does that, and channels belong to no database.
 func (n *Node) newClient(ctx context.Context, l *connection) (*client, error) {
-	user, password, padded, err := n.credentials(ctx)
+	user, password, err := n.credentials(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	c := &client{conn: lend(l.stream), user: aclUser(user, password), padded: padded}
+	c := &client{conn: lend(l.stream), user: aclUser(user, password), hint: n.loginHint(password)}
 	readTimeout := n.cfg.DialTimeout
 	if n.keepsSlowConnections {
 		readTimeout += slowLimit // prepareSlowly ends the login first
@@ -91,7 +91,7 @@ func (c *client) handshakeError(err error) error {
 	case !isReply(err):
 		return &handshakeError{firstBytes: c.conn.firstBytes, err: cmp.Or(c.conn.failure, c.conn.unreadAlert(err), err)}
 	case !c.loggedIn.Load():
-		return &loginError{err, c.padded}
+		return &loginError{err, c.hint}
 	}
 	return err
 }

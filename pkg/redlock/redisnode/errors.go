@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -34,7 +34,7 @@ func (e deadlineError) Unwrap() error { return context.DeadlineExceeded }
 // shownError makes an error safe to show, although it may contain text from the server.
 type shownError struct{ error }
 
-func (e shownError) Error() string { return plaintext.Reply(e.error.Error()) }
+func (e shownError) Error() string { return redact.Reply(e.error.Error()) }
 
 func (e shownError) Unwrap() error { return e.error }
 

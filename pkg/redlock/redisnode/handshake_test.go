@@ -142,17 +142,14 @@ var _ = Describe("the handshake", func() {
 		Eventually(func() error { return errorOf(node, take("a")) }).Should(Succeed())
 	})
 
-	DescribeTable("finds the form of the password that the server has", func(saved, onServer string) {
+	It("sends the password as it is, and names white space after a refusal", func() {
 		server := redistest.Start(GinkgoTB(), user(""))
-		Expect(server.Client().ACLSetUser(ctx, "lease", "resetpass", ">"+onServer).Err()).To(Succeed())
-		node := open(redisnode.Config{Address: server.Addr(), Credentials: credentials("lease", saved)})
+		Expect(server.Client().ACLSetUser(ctx, "lease", "resetpass", "> secret ", ">other").Err()).To(Succeed())
+		node := open(redisnode.Config{Address: server.Addr(), Credentials: credentials("lease", " secret ")})
 		Expect(ask(node, take("a")).Outcome).To(Equal(redlock.Taken))
-		Eventually(subscribe(node)).Should(Receive(HaveField("Subscribed", true)))
-	},
-		Entry("an editor added a mark and a line", "\ufeffsecret\r\n", "secret"),
-		Entry("the mark and the line belong to it", "\ufeffsecret\n", "\ufeffsecret\n"),
-		Entry("spaces belong to it", " secret ", " secret "),
-	)
+		node = open(redisnode.Config{Address: server.Addr(), Credentials: credentials("lease", "other\n")})
+		Expect(errorOf(node, take("a"))).To(beRefused(redlock.KindAuth, "the password has white space"))
+	})
 
 	DescribeTable("refuses a reply that announces more than the process can hold", func(command, reply string) {
 		fake := answering(command, func() string { return reply })

@@ -3,44 +3,36 @@ package redisnode
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"strings"
 	"time"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
-// credentials returns the user and the password for a connection. A byte order mark or a blank
-// line usually comes from an editor, but may belong to the password. Only the server knows, so
-// the node uses one form until the server refuses it. padded says that the two forms differ.
-func (n *Node) credentials(ctx context.Context) (user, password string, padded bool, err error) {
+// credentials returns the user and the password for a connection.
+func (n *Node) credentials(ctx context.Context) (user, password string, err error) {
 	if n.cfg.Credentials == nil {
-		return n.cfg.Username, "", false, nil
+		return n.cfg.Username, "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout) // only a slow server gets more time
 	defer cancel()
 	user, password, err = n.cfg.Credentials(ctx)
 	if err != nil {
-		return "", "", false, &credentialsError{err}
+		return "", "", &credentialsError{err}
 	}
-	cleanUser, cleanPassword := plaintext.Credentials(user, password)
-	padded = cleanUser != user || cleanPassword != password
-	if n.cleanCredentials.Load() {
-		user = cleanUser
-		password = cleanPassword
-	}
-	return cmp.Or(user, n.cfg.Username), password, padded, nil
+	return cmp.Or(user, n.cfg.Username), password, nil
 }
 
-// connect makes a session. If the server refuses one form of the credentials, it tries the other.
-func (n *Node) connect(ctx context.Context, onLate func()) (*session, error) {
-	s, err := n.newSession(ctx, onLate)
-	if refused, ok := errors.AsType[*loginError](err); ok && refused.padded {
-		n.cleanCredentials.Store(!n.cleanCredentials.Load())
-		return n.newSession(ctx, onLate)
+// loginHint returns what may explain a refusal of this password, or an empty string.
+func (n *Node) loginHint(password string) string {
+	switch {
+	case n.cfg.LoginHint != nil:
+		return n.cfg.LoginHint()
+	case strings.Trim(password, "\ufeff \t\r\n") != password:
+		return "the password has white space or a byte order mark at an end: remove it if it comes from a file"
 	}
-	return s, err
+	return ""
 }
 
 // aclUser returns the user whose rights a connection has. Without a password, go-redis does not log in.
@@ -70,7 +62,7 @@ func (n *Node) onForbidden(s *session) {
 // brings no new rights, and some providers make one for each call. One forbidden key would then keep
 // breaking the connection that all locks share.
 func (n *Node) followUser(s *session) {
-	user, password, _, err := n.credentials(n.ctx)
+	user, password, err := n.credentials(n.ctx)
 	if err == nil && aclUser(user, password) != s.user {
 		n.mu.Lock()
 		s.fail(errUserChanged)
@@ -88,14 +80,18 @@ func (n *Node) followUser(s *session) {
 // loginError is an error reply to the login.
 type loginError struct {
 	error
-	padded bool // the credentials have a second form
+	hint string // see Node.loginHint
 }
 
 func (e *loginError) Unwrap() error { return e.error }
 
 func (e *loginError) classify() (redlock.ErrorKind, string) {
-	if kind, hint := diagnoseReply(e.Error()); kind != redlock.KindOther {
-		return kind, hint
+	kind, hint := diagnoseReply(e.Error())
+	if kind == redlock.KindOther {
+		kind, hint = redlock.KindAuth, "the server refuses the login: check whether it takes a user and a password"
 	}
-	return redlock.KindAuth, "the server refuses the login: check whether it takes a user and a password"
+	if kind == redlock.KindAuth && e.hint != "" {
+		hint += "; " + e.hint
+	}
+	return kind, hint
 }

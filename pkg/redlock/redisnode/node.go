@@ -64,10 +64,12 @@ type Config struct {
 	Username string
 	// Credentials returns user and password. Each new connection calls it, and so uses a
 	// rotated password. It must return when its context ends. An empty user means Username.
-	// Nil means no password. If the server refuses the login, the node also tries it without
-	// byte order marks, and without white space around user and password. After NOPERM, the node
-	// calls it at most once a second, and logs in again if the user has changed.
+	// Nil means no password. The node sends both as they are. After NOPERM, it calls Credentials
+	// at most once a second, and logs in again if the user has changed.
 	Credentials func(ctx context.Context) (user, password string, err error)
+	// LoginHint returns advice about the last result of Credentials, or an empty string. The error
+	// has it if the server refuses that login. LoginHint may be nil, and must not block.
+	LoginHint func() string
 	// TLS returns the settings for a rediss:// address. Each new connection calls it. Nil
 	// means the certificates that the system trusts. An empty ServerName means the host of
 	// the address.
@@ -109,8 +111,7 @@ type Node struct {
 	lost        chan lostSession
 	stopped     chan struct{}
 
-	keepsSlowConnections bool        // the node waits for a slow server, as slowserver.go describes
-	cleanCredentials     atomic.Bool // send the credentials without white space and byte order marks
+	keepsSlowConnections bool // the node waits for a slow server, as slowserver.go describes
 	stream               credentialStream
 	skipsOnConnect       bool // Config.Client has an OnConnect
 

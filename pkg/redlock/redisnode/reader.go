@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/logging"
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
@@ -186,7 +186,7 @@ func (n *Node) logNoPublish(reason string) {
 	n.loggedNoPublish = true
 	_, hint := diagnoseReply(reason)
 	logging.Warn(n.cfg.Log, "server forbids release notices, so hand-overs are slow",
-		"node", n.Name(), "reason", plaintext.Reply(reason), "hint", hint)
+		"node", n.Name(), "reason", redact.Reply(reason), "hint", hint)
 }
 
 var errAfterRefusal = fmt.Errorf("%w after the server answered an earlier request", errAbandoned)

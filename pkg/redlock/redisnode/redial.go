@@ -42,7 +42,7 @@ func (w *worker) connect() {
 	pacer := w.pacer
 	go func() {
 		w.n.awaitTurn(ctx, pacer)
-		s, err := w.n.connect(ctx, func() { signal(late) })
+		s, err := w.n.newSession(ctx, func() { signal(late) })
 		w.dialed <- dialResult{s, err}
 	}()
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
 )
 
 const allowedClients = "use one client of redis.NewClient for each independent server"
@@ -94,7 +94,7 @@ func clientAddress(opt *redis.Options) (Address, error) {
 	_, err := hostPort(addr.Endpoint, "")
 	if bad, ok := errors.AsType[*AddressError](err); ok {
 		return Address{}, fmt.Errorf("redis client: Addr is %q: %s: use host:port, or the path of a socket",
-			plaintext.Redact(opt.Addr), bad.Reason)
+			redact.Address(opt.Addr), bad.Reason)
 	}
 	return addr, nil
 }

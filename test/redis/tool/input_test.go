@@ -40,6 +40,22 @@ var _ = Describe("The settings of the nodes", func() {
 		}
 	}, SpecTimeout(behaviour.Timeout))
 
+	It("say after a refused login whether the password was trimmed", func(ctx SpecContext) {
+		server := redistest.Start(GinkgoTB(), redistest.WithPassword("secret"))
+		for content, trimmed := range map[string]bool{"wrong": false, " wrong ": true, "\ufeffwrong": true} {
+			for _, command := range [][]string{{"status"}, {"doctor"}, {"exec", "--lock=l", "--wait=20s"}} {
+				args := append(command, redisFlag(server), "--password-file="+file(content))
+				if command[0] == "exec" {
+					args = append(args, "--", "true")
+				}
+				r := run(ctx, args...)
+				said := strings.Join(strings.Fields(r.stdout+r.stderr), " ")
+				Expect(said).To(ContainSubstring("WRONGPASS"), "%s with %q", command, content)
+				Expect(strings.Contains(said, "has trimmed")).To(Equal(trimmed), "%s with %q: %s", command, content, said)
+			}
+		}
+	}, SpecTimeout(behaviour.Timeout))
+
 	DescribeTable("take a password from a pipe", func(ctx SpecContext, script string) {
 		servers := redistest.Cluster(GinkgoTB(), 3, redistest.WithPassword("secret"))
 		cmd := exec.CommandContext(ctx, "bash", "-c", script+" -- echo worked", "bash", string(tool), "exec",

@@ -2,11 +2,14 @@ package nodes
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
 // Credentials are the user and the password for the nodes. Read reads the files each time, so the
@@ -44,7 +47,7 @@ func (c *Credentials) check(f *settings.Flags, node Node) error {
 		if file.isEmpty() {
 			return f.Reject(file.flag, "", fileAllowed)
 		}
-		if _, err := c.readSecret(file.of(node)); err != nil {
+		if _, _, err := c.readSecret(file.of(node)); err != nil {
 			return file.reject(f, node, err)
 		}
 	}
@@ -67,34 +70,60 @@ func (c *Credentials) warnings(nodes []Node) []string {
 		"give --password-file, or remove the user"}
 }
 
-// Read returns the current user and password for a node. Both may be empty.
-func (c *Credentials) Read(node Node) (username, password string, err error) {
-	username, err = c.readSecret(c.usernameFile.of(node))
-	if err != nil {
-		return "", "", fmt.Errorf("read the user for Redis node %s: %w", node.Name, err)
-	}
-	password, err = c.readSecret(c.passwordFile.of(node))
-	if err != nil {
-		return "", "", fmt.Errorf("read the password for Redis node %s: %w", node.Name, err)
-	}
-	return cmp.Or(node.User, c.username.own[node.Name], username, c.username.shared), password, nil
+// Login is a user and a password. Both may be empty.
+type Login struct {
+	Username, Password string
+	// Trimmed says that a file has white space around one of them, or a byte order mark.
+	Trimmed bool
 }
 
-var errEmpty = errors.New("the file is empty")
-
-// readSecret reads a file, if there is one, without the newline that editors add at its end. All
-// other bytes may belong to a password, so the node removes them only after a refused login.
-func (c *Credentials) readSecret(file string) (string, error) {
-	if file == "" {
-		return "", nil
-	}
-	text, err := c.files.read(file)
+// Read returns the current login for a node.
+func (c *Credentials) Read(node Node) (Login, error) {
+	username, trimmedUser, err := c.readSecret(c.usernameFile.of(node))
 	if err != nil {
-		return "", err
+		return Login{}, fmt.Errorf("read the user for Redis node %s: %w", node.Name, err)
 	}
-	text = strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
-	if text == "" {
-		return "", fmt.Errorf("%s: %w", file, errEmpty)
+	password, trimmedPassword, err := c.readSecret(c.passwordFile.of(node))
+	if err != nil {
+		return Login{}, fmt.Errorf("read the password for Redis node %s: %w", node.Name, err)
 	}
-	return text, nil
+	return Login{
+		Username: cmp.Or(node.User, c.username.own[node.Name], username, c.username.shared),
+		Password: password,
+		Trimmed:  trimmedUser || trimmedPassword,
+	}, nil
+}
+
+const trimmedHint = "podlease has trimmed white space or a byte order mark from the credentials in the files, " +
+	"so the server must have them without that"
+
+// configure lets a node log in with these credentials.
+func (c *Credentials) configure(cfg *redisnode.Config, node Node) {
+	var trimmed atomic.Bool
+	cfg.Credentials = func(context.Context) (user, password string, err error) {
+		login, err := c.Read(node)
+		trimmed.Store(login.Trimmed)
+		return login.Username, login.Password, err
+	}
+	cfg.LoginHint = func() string {
+		if trimmed.Load() {
+			return trimmedHint
+		}
+		return ""
+	}
+}
+
+var errEmpty = errors.New("the file is empty, or has only white space")
+
+// readSecret reads a file, if there is one. It refuses an empty text, because a client would then
+// work as the default user.
+func (c *Credentials) readSecret(file string) (text string, trimmed bool, err error) {
+	if file == "" {
+		return "", false, nil
+	}
+	text, trimmed, err = c.files.read(file)
+	if err == nil && text == "" {
+		err = fmt.Errorf("%s: %w", file, errEmpty)
+	}
+	return text, trimmed, err
 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"sync"
+
+	"github.com/podlease/podlease/internal/base/textfile"
 )
 
 // maxFileSize bounds a file with credentials or certificates, in bytes.
@@ -14,10 +16,17 @@ const maxFileSize = 4 << 20
 // reads a pipe once, when the program checks its settings.
 type files struct {
 	mu    sync.Mutex
-	pipes map[string]string // content by path
+	pipes map[string]string // bytes by path
 }
 
-func (f *files) read(path string) (string, error) {
+// read returns the text of a file. trimmed says that the file has more bytes than that.
+func (f *files) read(path string) (text string, trimmed bool, err error) {
+	content, err := f.content(path)
+	text = textfile.Decode(content)
+	return text, text != content, err
+}
+
+func (f *files) content(path string) (string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if content, ok := f.pipes[path]; ok {

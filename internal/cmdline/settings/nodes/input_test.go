@@ -32,12 +32,13 @@ func saved(t *testing.T, content string) string {
 
 func TestListsAsPeopleTypeThem(t *testing.T) {
 	for given, want := range map[string]string{
-		"a:1,b:1,c:1,":                    "a:1|b:1|c:1",
-		" a:1 , b:1\tc:1 ":                "a:1|b:1|c:1",
-		"a:1,\r\nb:1\r\n\r\nc:1,\r\n":     "a:1|b:1|c:1",
-		"\ufeffa:1,b:1,\ufeffc:1":         "a:1|b:1|c:1",
-		"valkey://a:1 valkeys://valkey:1": "redis://a:1|rediss://valkey:1",
-		"unix:///my dir/a unix:///b c:1":  "unix:///my dir/a|unix:///b|c:1",
+		"a:1,b:1,c:1,":                        "a:1|b:1|c:1",
+		" a:1 , b:1\tc:1 ":                    "a:1|b:1|c:1",
+		"a:1,\r\nb:1\r\n\r\nc:1,\r\n":         "a:1|b:1|c:1",
+		"\ufeffa:1,b:1,\ufeffc:1":             "a:1|b:1|c:1",
+		"\xff\xfea\x00:\x001\x00\r\x00\n\x00": "a:1",
+		"valkey://a:1 valkeys://valkey:1":     "redis://a:1|rediss://valkey:1",
+		"unix:///my dir/a unix:///b c:1":      "unix:///my dir/a|unix:///b|c:1",
 	} {
 		var got []string
 		for _, cfg := range parse(t, "--redis", given).Configs(settings.Lease{}) {
@@ -83,9 +84,25 @@ func TestEachNodeHasItsOwnCredentials(t *testing.T) {
 		"--username=all", "--username=A:1=ann", "--username-file=b:1="+saved(t, "bob"),
 		"--password-file=a="+saved(t, "one")+", redis://b:1/2="+saved(t, "two"), "--password-file="+saved(t, "rest"))
 	for i, want := range []string{"ann one", "bob two", "all rest"} {
-		if u, p, err := r.Credentials.Read(r.Nodes[i]); err != nil || u+" "+p != want {
-			t.Errorf("node %d: got %q %q %v, want %s", i, u, p, err, want)
+		if got, err := r.Credentials.Read(r.Nodes[i]); err != nil || got.Username+" "+got.Password != want {
+			t.Errorf("node %d: got %+v, %v, want %s", i, got, err, want)
 		}
+	}
+}
+
+func TestPasswordsAsPeopleSaveThem(t *testing.T) {
+	for _, content := range []string{
+		"a ä", "a ä\n", " a ä\r\n\r\n", "\ufeffa ä",
+		"\xff\xfea\x00 \x00\xe4\x00\r\x00\n\x00", "\xfe\xff\x00a\x00 \x00\xe4",
+	} {
+		r := parse(t, "--redis=a:1", "--password-file="+saved(t, content))
+		want := nodes.Login{Password: "a ä", Trimmed: content != "a ä"}
+		if got, err := r.Credentials.Read(r.Nodes[0]); err != nil || got != want {
+			t.Errorf("%q: got %+v, %v, want %+v", content, got, err, want)
+		}
+	}
+	if got := messages("--redis=a:1", "--password-file="+saved(t, "\ufeff \r\n")); !strings.Contains(got, "only white") {
+		t.Errorf("got %q, want a refusal: without a password, the client would work as the default user", got)
 	}
 }
 

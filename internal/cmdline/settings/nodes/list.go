@@ -6,7 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
+	"github.com/podlease/podlease/internal/base/textfile"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
@@ -28,7 +29,7 @@ type Node struct {
 func ParseList(texts []string) ([]Node, error) {
 	var entries []string
 	for _, text := range texts {
-		for part := range strings.SplitSeq(strings.TrimSuffix(plaintext.Clean(text), ","), ",") {
+		for part := range strings.SplitSeq(strings.TrimSuffix(textfile.Decode(text), ","), ",") {
 			entries = append(entries, splitAtSpaces(strings.TrimSpace(part))...)
 		}
 	}
@@ -44,7 +45,7 @@ func ParseList(texts []string) ([]Node, error) {
 		}
 		if slices.ContainsFunc(nodes, func(other Node) bool { return other.Name == node.Name }) {
 			return nil, &redisnode.AddressError{
-				Address: plaintext.Redact(node.Text), Reason: node.Name + " is listed twice, and has one vote",
+				Address: redact.Address(node.Text), Reason: node.Name + " is listed twice, and has one vote",
 			}
 		}
 		nodes = append(nodes, node)

@@ -3,7 +3,6 @@
 package nodes
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -112,14 +111,15 @@ func (r *Settings) warnings() []string {
 func (r *Settings) Configs(lease settings.Lease) []redisnode.Config {
 	configs := make([]redisnode.Config, 0, len(r.Nodes))
 	for _, node := range r.Nodes {
-		configs = append(configs, redisnode.Config{
+		cfg := redisnode.Config{
 			Address:     node.Text,
 			Name:        node.Name,
 			NodeTimeout: lease.NodeTimeout,
-			Credentials: func(context.Context) (user, password string, err error) { return r.Credentials.Read(node) },
 			TLS:         func() (*tls.Config, error) { return r.TLS.Config(node) },
 			AllowUnfit:  r.AllowUnfit,
-		})
+		}
+		r.Credentials.configure(&cfg, node)
+		configs = append(configs, cfg)
 	}
 	return configs
 }

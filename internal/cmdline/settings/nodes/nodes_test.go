@@ -66,21 +66,21 @@ func TestCredentialsAreReadAgain(t *testing.T) {
 	r := parse(t, "--redis=a:1,redis://own@b:1", "--username-file="+user, "--password-file="+password)
 	check := func(node int, wantUser, wantPassword string) {
 		t.Helper()
-		u, p, err := r.Credentials.Read(r.Nodes[node])
-		if err != nil || u != wantUser || p != wantPassword {
-			t.Errorf("got %q %q %v, want %q %q", u, p, err, wantUser, wantPassword)
+		got, err := r.Credentials.Read(r.Nodes[node])
+		if err != nil || got.Username != wantUser || got.Password != wantPassword {
+			t.Errorf("got %+v, %v, want %q %q", got, err, wantUser, wantPassword)
 		}
 	}
-	check(0, "one", " first ")
-	check(1, "own", " first ")
+	check(0, "one", "first")
+	check(1, "own", "first")
 	write(t, user, "two")
-	write(t, password, "second\n\n")
-	check(0, "two", "second\n") // an editor adds one newline; the other one belongs to the password
+	write(t, password, "second")
+	check(0, "two", "second")
 
 	if err := os.Remove(password); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := r.Credentials.Read(r.Nodes[0])
+	_, err := r.Credentials.Read(r.Nodes[0])
 	if err == nil || !strings.Contains(err.Error(), password) || !strings.Contains(err.Error(), "a:1") {
 		t.Errorf("error %v does not name the file and the node", err)
 	}
@@ -88,12 +88,12 @@ func TestCredentialsAreReadAgain(t *testing.T) {
 
 func TestNoCredentials(t *testing.T) {
 	r := parse(t, "--redis=a:1")
-	if u, p, err := r.Credentials.Read(r.Nodes[0]); u != "" || p != "" || err != nil {
-		t.Errorf("got %q %q %v, want no user, no password and no error", u, p, err)
+	if got, err := r.Credentials.Read(r.Nodes[0]); got != (nodes.Login{}) || err != nil {
+		t.Errorf("got %+v, %v, want no user, no password and no error", got, err)
 	}
 	r = parse(t, "--redis=a:1", "--username=me")
-	if u, _, _ := r.Credentials.Read(r.Nodes[0]); u != "me" {
-		t.Errorf("user %q, want \"me\"", u)
+	if got, _ := r.Credentials.Read(r.Nodes[0]); got.Username != "me" {
+		t.Errorf("user %q, want \"me\"", got.Username)
 	}
 }
 

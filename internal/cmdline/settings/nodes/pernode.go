@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/base/redact"
+	"github.com/podlease/podlease/internal/base/textfile"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -34,7 +35,7 @@ func (p *perNode) complete(f *settings.Flags, nodes []Node) (warnings []string, 
 	p.shared = ""
 	p.own = map[string]string{}
 	for _, text := range p.given {
-		if clean := plaintext.Clean(text); beginsWithNode(clean, nodes) {
+		if clean := textfile.Decode(text); beginsWithNode(clean, nodes) {
 			if err := p.assign(f, clean, nodes); err != nil {
 				return nil, err
 			}
@@ -62,9 +63,9 @@ func (p *perNode) assign(f *settings.Flags, pairs string, nodes []Node) error {
 		found := named(name, nodes)
 		switch {
 		case len(found) == 0 || value == "":
-			return f.Reject(p.flag, plaintext.Redact(pair), "NODE=VALUE with a node of --redis, such as "+nodes[0].Name)
+			return f.Reject(p.flag, redact.Address(pair), "NODE=VALUE with a node of --redis, such as "+nodes[0].Name)
 		case slices.ContainsFunc(found, func(node Node) bool { return p.own[node.Name] != "" }):
-			return f.Reject(p.flag, plaintext.Redact(pair), "one value for each Redis node: this node has two")
+			return f.Reject(p.flag, redact.Address(pair), "one value for each Redis node: this node has two")
 		}
 		for _, node := range found {
 			p.own[node.Name] = value

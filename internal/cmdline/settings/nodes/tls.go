@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -146,6 +145,6 @@ func (t *TLS) loadCertificates(node Node) ([]tls.Certificate, error) {
 var lineEnd = regexp.MustCompile(`[\r\n]\s*`)
 
 func (t *TLS) readPEM(file string) ([]byte, error) {
-	text, err := t.files.read(file)
-	return []byte(lineEnd.ReplaceAllString(plaintext.Clean(text), "\n")), err
+	text, _, err := t.files.read(file)
+	return []byte(lineEnd.ReplaceAllString(text, "\n")), err
 }

@@ -1,12 +1,13 @@
-package plaintext
+// Package shortlist keeps a list of names in a message short.
+package shortlist
 
 import (
 	"fmt"
 	"strings"
 )
 
-// Some lists at most limit names, and counts the others.
-func Some(names []string, limit int) string {
+// Of lists at most limit names, and counts the others.
+func Of(names []string, limit int) string {
 	if len(names) <= limit {
 		return strings.Join(names, ", ")
 	}

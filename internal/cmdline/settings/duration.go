@@ -1,8 +1,9 @@
-package plaintext
+package settings
 
 import (
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -10,7 +11,7 @@ var days = regexp.MustCompile(`^(\d+(?:\.\d+)?)d`)
 
 // ParseDuration is [time.ParseDuration] with days of 24 hours at the start, as in 7d and 1d12h.
 func ParseDuration(s string) (time.Duration, error) {
-	s = Clean(s)
+	s = strings.TrimSpace(s)
 	if m := days.FindStringSubmatch(s); m != nil {
 		n, err := strconv.ParseFloat(m[1], 64)
 		if err != nil {
