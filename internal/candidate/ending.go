@@ -64,8 +64,10 @@ func (m *StateMachine) Ending() Ending {
 	return e
 }
 
-// noteHook remembers when a preStop hook has run. Call it before the order is stored.
-func (m *StateMachine) noteHook() {
+// noteHook remembers when a preStop hook has run, and whether it is the Pod's own. Call it before
+// the order is stored.
+func (m *StateMachine) noteHook(own bool) {
+	m.deletion.byHook = m.deletion.byHook || own
 	m.deletion.lastHookAt = m.now
 	if !m.Ending().Deleted() {
 		m.deletion.at = m.now

@@ -54,7 +54,7 @@ type Settings struct {
 	Retry         time.Duration // how long to wait after a failed attempt or a failed FetchToken
 	NativeSidecar bool          // the workload stops before Shutdown, unless an Observed event shows that it runs
 	PreStop       bool          // the app has a preStop hook
-	DeletionHook  bool          // the event HookRan announces each deletion
+	DeletionHook  bool          // an order with Event.ByHook announces each deletion
 	Forwards      bool          // a forwarder passes connections to the app
 	SeesWorkload  bool          // Observed events report whether the workload has stopped
 	Restarts      bool          // the app stops only at StoppedActing, or after the effect Restart
@@ -165,7 +165,7 @@ type term struct {
 	tokenBy         time.Duration // without a fencing token at this time, the term ends
 	lost            bool
 	cause           cause.Cause
-	reportedCause   cause.Cause   // from the event Explained, or from a failed command
+	reportedCause   cause.Cause   // from a step-down, the event Explained, or a failed command
 	endedAt         time.Duration // when the candidate stopped being active
 	finishBy        time.Duration // the end of the grace period; 0 unless the end was planned
 	budgetFrom      time.Duration // when the stop budget begins: at endedAt, or when a command may finish no longer

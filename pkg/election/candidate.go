@@ -46,7 +46,7 @@ type Config struct {
 	// PreStop says that the workload of a NativeSidecar has a preStop hook. If Run's context ends with
 	// the grace period, the workload may then run for 2 s more, and the candidate keeps its lease.
 	PreStop bool
-	// DeletionHook says that the Pod's own preStop hook calls SetDeleted. A Drain without that call is
+	// DeletionHook says that the Pod's own preStop hook calls FromHook. A Drain without that call is
 	// then probably no deletion.
 	DeletionHook bool
 	// WaitForEligible keeps Run from returning ErrUnfit. The candidate is a standby until a quorum of

@@ -53,7 +53,7 @@ const (
 	NotDeleted       Deletion = candidate.NotDeleted
 	DeletionPossible Deletion = candidate.DeletionPossible // after Drain, with Config.DeletionHook
 	DeletionLikely   Deletion = candidate.DeletionLikely   // after Drain, without it
-	DeletionCertain  Deletion = candidate.DeletionCertain  // after Retire, or Drain with SetDeleted or ConfirmDeletion
+	DeletionCertain  Deletion = candidate.DeletionCertain  // after Retire, HookDrain, or Drain with ConfirmDeletion
 )
 
 // Leadership describes a candidate and its lock at the time AsOf. It does not change afterwards, so

@@ -71,8 +71,11 @@ func (e endpoints) Resume() error {
 	return e.order(candidate.Event{Kind: candidate.Resume})
 }
 
-func (e endpoints) SetDeleted(deleted bool) {
-	e.step(candidate.Event{Kind: candidate.HookRan, Deleted: deleted})
+func (e endpoints) FromHook(o election.HookOrder) error {
+	if o == election.HookResume {
+		e.resumedAt = e.now
+	}
+	return e.order(candidate.Event{Kind: candidate.EventKind(o), ByHook: true})
 }
 
 func (e endpoints) StepDown(rest time.Duration) error {

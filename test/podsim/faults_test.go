@@ -57,7 +57,7 @@ func faults() []fault {
 	return []fault{
 		stepDown, late,
 		{"step down on a failure", 3, func(p *pod) {
-			p.orderLate(func(c *sidecar) { _ = c.order(candidate.Event{Kind: candidate.StepDownOnFailure, Rest: s}) })
+			p.orderLate(func(c *sidecar) { _ = c.order(candidate.Event{Kind: candidate.StepDown, Failed: true, Rest: s}) })
 		}},
 		ordering("pause", 2, "/v1/pause"),
 		ordering("drain", 3, "/v1/drain"),

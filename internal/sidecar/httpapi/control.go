@@ -69,10 +69,10 @@ type Control struct {
 func NewControlHandler(source Source, verbs Verbs, commands Commands) *Control {
 	c := &Control{leadership: source.Leadership, origin: http.NewCrossOriginProtection()}
 	c.routes = map[string]http.HandlerFunc{
-		"/v1/drain":  c.withHook(verbs, verbs.Drain, true),
+		"/v1/drain":  c.withHook(verbs, verbs.Drain, election.HookDrain),
 		"/v1/pause":  c.withoutQuery(verbs.Pause),
-		"/v1/resume": c.withHook(verbs, verbs.Resume, false),
-		"/v1/retire": c.withHook(verbs, verbs.Retire, true),
+		"/v1/resume": c.withHook(verbs, verbs.Resume, election.HookResume),
+		"/v1/retire": c.withHook(verbs, verbs.Retire, election.HookRetire),
 		"/v1/stopped": func(w http.ResponseWriter, r *http.Request) {
 			c.withoutQuery(func() error { return c.stopped(r, verbs, commands) })(w, r)
 		},
@@ -120,13 +120,13 @@ func (c *Control) withoutQuery(verb func() error) http.HandlerFunc {
 	}
 }
 
-// withHook handles a verb that announces the Pod's deletion, or one that takes it back. It reports
-// to the candidate if the request is from the Pod's own hook.
-func (c *Control) withHook(verbs Verbs, verb func() error, deleted bool) http.HandlerFunc {
+// withHook handles a verb that announces the Pod's deletion, or one that takes it back. A request
+// from the Pod's own hook gives that order instead.
+func (c *Control) withHook(verbs Verbs, verb func() error, order election.HookOrder) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c.withoutQuery(func() error {
 			if r.Header.Get(sidecarclient.HookHeader) == "true" {
-				verbs.SetDeleted(deleted)
+				return verbs.FromHook(order)
 			}
 			return verb()
 		})(w, r)

@@ -43,7 +43,11 @@ func (v *verbs) Pause() error                   { return v.do("pause") }
 func (v *verbs) Resume() error                  { return v.do("resume") }
 func (v *verbs) Stopped() error                 { return v.do("stopped") }
 
-func (v *verbs) SetDeleted(deleted bool) { v.calls = append(v.calls, fmt.Sprint("deleted ", deleted)) }
+func (v *verbs) FromHook(o election.HookOrder) error {
+	return v.do("hook " + map[election.HookOrder]string{
+		election.HookDrain: "drain", election.HookRetire: "retire", election.HookResume: "resume",
+	}[o])
+}
 
 func (v *verbs) CommandEnded(failed, othersRun bool) error {
 	return v.do(fmt.Sprint("ended ", failed, othersRun))
@@ -126,7 +130,7 @@ func TestVerbs(t *testing.T) {
 
 func TestTheCandidateLearnsThatAVerbIsFromTheHook(t *testing.T) {
 	for path, want := range map[string]string{
-		"/v1/drain": "[deleted true drain]", "/v1/retire": "[deleted true retire]", "/v1/resume": "[deleted false resume]",
+		"/v1/drain": "[hook drain]", "/v1/retire": "[hook retire]", "/v1/resume": "[hook resume]",
 		"/v1/pause": "[pause]",
 	} {
 		h, v := newControl()

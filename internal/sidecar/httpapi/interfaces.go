@@ -29,8 +29,8 @@ type Verbs interface { //nolint:interfacebloat // one method for each endpoint
 	StepDown(rest time.Duration) error
 	Pause() error
 	Resume() error
-	// SetDeleted comes before each Drain, Retire and Resume of the Pod's own hook.
-	SetDeleted(deleted bool)
+	// FromHook replaces Drain, Retire and Resume for the Pod's own hook.
+	FromHook(order election.HookOrder) error
 	Stopped() error
 	CommandEnded(failed, othersRun bool) error
 	RecordRun(ctx context.Context) error

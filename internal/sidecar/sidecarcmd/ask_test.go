@@ -32,12 +32,17 @@ func (c *fakeCandidate) Pause() error                    { return c.record("paus
 func (c *fakeCandidate) Resume() error                   { return c.record("resume") }
 func (c *fakeCandidate) Stopped() error                  { return c.record("stopped") }
 func (c *fakeCandidate) Retire() error                   { return c.record("retire") }
-func (c *fakeCandidate) SetDeleted(bool)                 {}
 func (c *fakeCandidate) CommandEnded(bool, bool) error   { return c.record("ended") }
 func (c *fakeCandidate) RecordRun(context.Context) error { return c.record("succeeded") }
 func (c *fakeCandidate) Changed() <-chan struct{}        { return nil }
 func (c *fakeCandidate) Health() election.Health         { return election.Health{} }
 func (c *fakeCandidate) Nodes() []election.NodeState     { return nil }
+
+func (c *fakeCandidate) FromHook(o election.HookOrder) error {
+	return map[election.HookOrder]func() error{
+		election.HookDrain: c.Drain, election.HookRetire: c.Retire, election.HookResume: c.Resume,
+	}[o]()
+}
 
 func (c *fakeCandidate) Leadership() election.Leadership {
 	return election.Leadership{Lock: "orders", Identity: "shop/a", Role: election.Standby, Reason: "draining"}
