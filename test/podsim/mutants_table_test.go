@@ -74,7 +74,7 @@ func mutants() []mutant {
 				`p.until = now + SilenceLimit(c.TTL)`, `p.until = now + MaxSilence`)},
 		{"a frozen standby takes the lease", outage, in(worker, mixed),
 			edit(commandsFile,
-				`!o.beats || now < o.heard+MaxSilence`, `true`)},
+				`now < o.heard+MaxSilence`, `true`)},
 
 		// The guard.
 		{"the command starts without a permit", overlap, in(worker, connections),
