@@ -3,11 +3,13 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/podlease/podlease/pkg/redlock"
+	"github.com/podlease/podlease/pkg/redlock/redlocktest"
 )
 
 func (w *world) wantAvailable() {
@@ -149,6 +151,43 @@ func TestAWaitNamesItsObstacleAtAnyMoment(t *testing.T) {
 					w.t.Errorf("%s: error %#v after %v, want %s and %q", name, err, wait, test.obstacle, test.says)
 				}
 			})
+		}
+	}
+}
+
+func TestAWaitThatNamesATimeoutAlsoNamesItsCure(t *testing.T) {
+	timesOut := func(s *redlocktest.Server) {
+		s.Fail(func(r redlock.Request) error {
+			if r.Op != redlock.OpTake {
+				return nil
+			}
+			return &redlock.NodeError{Node: s.Name(), Kind: redlock.KindTimeout, Err: errors.New("a slow disk")}
+		})
+	}
+	for says, spoil := range map[string]func(*redlocktest.Server){
+		"1 of 3 nodes answered":          func(s *redlocktest.Server) { s.Full(true) },
+		"the last attempt got no quorum": func(s *redlocktest.Server) { s.Set("podlease:orders", "other", time.Hour) },
+	} {
+		seen := false
+		for slow := range 3 {
+			for wait := time.Second; wait < 20*time.Second; wait += 1370 * time.Millisecond {
+				bubble(t, 3, func(w *world) {
+					timesOut(w.servers[slow])
+					spoil(w.servers[(slow+1)%3])
+					c := w.client("a").NewContender("orders")
+					c.SetRank(redlock.Rank{Limit: -100}) // probes succeed between its attempts
+					_, err := c.Acquire(w.within(wait))
+					text := fmt.Sprint(err)
+					named := strings.Contains(text, "a slow disk")
+					seen = seen || named && strings.Contains(text, says)
+					if named != strings.Contains(text, "raise Options.NodeTimeout") {
+						w.t.Errorf("after %v: %s: want the timeout and its cure, or neither", wait, text)
+					}
+				})
+			}
+		}
+		if !seen {
+			t.Errorf("no wait has named the timeout after %q", says)
 		}
 	}
 }

@@ -4,9 +4,13 @@ import "time"
 
 // A probe only reads, so a node that refuses or delays each write still answers it. A candidate
 // therefore remembers each node's failed take (nodeView.writeErr), and reports that node as down.
-// Otherwise it would look normal while no candidate can win. Only reports use that memory.
+// Otherwise it would look normal while no candidate can win.
 //
-// This file says when the candidate forgets it, so that no report outlasts a repair.
+// No vote depends on that memory, but decisions do, through the holder and the obstacle of a View.
+// With the obstacle NoQuorum, TryAcquire repeats no tie (breaksTie), and a sidecar makes no offer to
+// take over. standby.blind decides which nodes an attempt asks.
+//
+// This file says when the candidate forgets both, so that neither outlasts a repair.
 
 // blindAttempts is how many attempts in a row may end at a rival's vote on the first node, while the
 // lock gets no holder. The next one asks all nodes. Otherwise attempts that cannot win could keep the only
