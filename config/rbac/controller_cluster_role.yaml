@@ -36,8 +36,11 @@ rules:
   resources: [events]
   verbs: [create, patch]
 - apiGroups: [apps]
-  resources: [daemonsets, replicasets, statefulsets]
+  resources: [controllerrevisions, daemonsets, replicasets, statefulsets]
   verbs: [get]
+- apiGroups: [apps] # to find an old revision that can still create a Pod without podlease
+  resources: [replicasets]
+  verbs: [list]
 - apiGroups: [batch]
   resources: [jobs]
   verbs: [get]

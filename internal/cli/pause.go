@@ -12,10 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/handover"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/pauses"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 const pauseRights = "You need permission to list and patch Pods, and to list, create and patch that ConfigMap."
@@ -141,6 +143,10 @@ func (t *tool) setPaused(
 		}
 		if err != nil {
 			failure = cmp.Or(failure, err)
+			continue
+		}
+		if old, waits := podview.WaitsFor(c.Pod); waits {
+			fmt.Fprintf(t.Stdout, "pod %s %s, and %s\n", c.ID(), result, plaintext.Escape(old.Reason()))
 			continue
 		}
 		if reasons.Conflict != "" {

@@ -84,6 +84,8 @@ func holderOf(l cluster.Lock) string {
 	case f != nil && (l.Holder == "" || l.Holder == f.Namespace+"/"+f.Name):
 		return fmt.Sprintf("%s/%s is finishing its work, for at most %v more", f.Namespace, f.Name,
 			time.Duration(f.FinishForMs+999)/1000*time.Second)
+	case l.WaitsForOldPod():
+		return "an old Pod counts as the holder"
 	case l.Holder == "" && l.HolderKnown:
 		return "no Pod is active"
 	case l.Holder == "":

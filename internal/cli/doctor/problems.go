@@ -34,6 +34,7 @@ const (
 	standbysShareMachine    problem = "standbys-share-machine"
 	strayPods               problem = "stray-pods"
 	versionsDiffer          problem = "versions-differ"
+	waitsForOldPod          problem = "waits-for-old-pod"
 	webhookCallFailed       problem = "webhook-call-failed"
 	webhookMissing          problem = "webhook-missing"
 	webhookWithoutEndpoints problem = "webhook-without-endpoints"

@@ -233,7 +233,7 @@ func (a *app) addControllers(t *term) error {
 	events := a.manager.GetEventRecorder(config.Program)
 	writer := &roles.Controller{Client: c, Live: a.live, Pauses: a.pauses, Machines: a.machines, RoleLabel: role,
 		Arbiter: conflicts.Arbiter{RoleLabel: role, MayUse: namespaces.MayUse}, Events: events,
-		Log: a.log.WithName("roles")}
+		OldPods: conflicts.Checker{Cached: c, Live: a.live}, Log: a.log.WithName("roles")}
 
 	missing := &audits.MissingSidecars{Cached: c, Live: a.live, Events: events,
 		Log: a.log.WithName("missing-sidecars")}

@@ -31,7 +31,7 @@ var cachedAnnotations = []string{
 	annotations.Lowered, annotations.FencingToken, annotations.ActiveSince, annotations.DeletionCost,
 	annotations.PriorityLimit, annotations.SavedPriority, annotations.LockPaused, annotations.Unready, annotations.Copy,
 	annotations.SameAs, annotations.Conflict, annotations.SavedPaused, annotations.AskedIn, annotations.Trial,
-	annotations.WaitedFor, annotations.Relieve, annotations.EarlyExit,
+	annotations.WaitedFor, annotations.Relieve, annotations.EarlyExit, annotations.Nudge,
 }
 
 // cachedConditions are the conditions that the controllers read.

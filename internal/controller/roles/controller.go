@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/keymutex"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -50,12 +51,14 @@ type Controller struct {
 	Pauses    Pauses
 	Machines  *machines.Controller
 	Arbiter   conflicts.Arbiter
+	OldPods   conflicts.Checker
 	RoleLabel string
 	Events    events.EventRecorder
 	Log       logr.Logger
 
 	cordons  cordons
-	memories sync.Map // of *memory, by lock
+	memories sync.Map          // of *memory, by lock
+	deciding keymutex.KeyMutex // by namespace, see readWaits
 	cleared  prometheus.Counter
 }
 
@@ -75,6 +78,7 @@ func (c *Controller) SetupWithManager(mgr ctrl.Manager, registry prometheus.Regi
 		Help: "Role labels that the controller set to standby, because the Pod's term was over.",
 	})
 	registry.MustRegister(c.cleared)
+	c.deciding = keymutex.NewHashed(8 * workers)
 	c.cordons.since = map[string]time.Time{}
 	ofPod := func(_ context.Context, pod *corev1.Pod) []lock { return []lock{nodelist.LockOf(pod)} }
 	ofRecord := func(ctx context.Context, m *corev1.ConfigMap) []lock {
@@ -126,15 +130,30 @@ func (c *Controller) reconcile(ctx context.Context, l lock) (ctrl.Result, error)
 		next.requeue(recheckConflict)
 	}
 
+	anyWaits := false
 	for e, pods := range byElection(pods) {
 		s, incomplete := c.observe(ctx, e, pods, m)
 		s.rivals = rivals
 		next.requeue(s.plan.requeueAfter)
+		for _, pod := range pods {
+			_, after := nextNudge(pod, s.now)
+			next.requeue(after)
+		}
+
+		waits, again, written := c.readWaits(ctx, pods)
+		s.waits = waits
+		next.requeue(again)
+		anyWaits = anyWaits || again > 0
+
 		writeErr := c.write(ctx, s, func(cleared term) { m.lastCleared[e] = cleared })
+		written()
 		err = errors.Join(err, incomplete, writeErr)
 	}
 
-	if err != nil {
+	switch {
+	case err != nil && anyWaits: // no event shows the end of an old Pod, and the back-off would grow to minutes
+		c.Log.Error(err, "roles not updated: the controller tries again", "lock", l.Name)
+	case err != nil:
 		return ctrl.Result{}, err
 	}
 	return ctrl.Result{RequeueAfter: next.requeueAfter}, nil

@@ -96,9 +96,10 @@ func changePod(ctx context.Context, c client.Client, log logr.Logger, pod *corev
 		return errOutdated
 	}
 	_, changesUnready := ch.annotations[annotations.Unready]
+	_, nudges := ch.annotations[annotations.Nudge]
 	changesOneAnnotation := len(ch.annotations) == 1 && ch.condition == nil
-	if changesUnready && changesOneAnnotation {
-		log = log.V(1) // each start of a Pod has these
+	if (changesUnready || nudges) && changesOneAnnotation {
+		log = log.V(1) // these are frequent, and decide nothing
 	}
 	if err == nil {
 		log.Info("pod changed", "namespace", pod.Namespace, "pod", pod.Name,

@@ -56,6 +56,7 @@ func TestEachReasonForAPauseEndsByItself(t *testing.T) {
 			s.rivals = conflicts.Rivals{s.pods[0]: podNamed("b")}
 		}
 		applyTo(pod, s.writes()[0].whole().annotations)
+		delete(pod.Annotations, annotations.Nudge)
 		if !maps.Equal(pod.Annotations, want.Annotations) {
 			t.Errorf("%s: %v, want %v", name, pod.Annotations, want.Annotations)
 		}

@@ -21,7 +21,8 @@ type update struct {
 	strays  []candidate // of the whole lock, because a stray Pod does not name its former workload
 	// fallbacks are the old and stray Pods that get the role back after a failure.
 	fallbacks []candidate
-	// heldElsewhere is true if another workload, namespace or cluster holds the lock.
+	// heldElsewhere is true if another workload, namespace or cluster holds the lock, or an old Pod counts
+	// as the holder.
 	heldElsewhere bool
 	// interruptions counts the interrupted trials of the current Pods that are alive.
 	interruptions int
@@ -44,7 +45,7 @@ func (p *planner) updateOf(workload string, newest revision) update {
 		case c.revision == newest.name:
 			u.current = append(u.current, c)
 			// Only the sidecars see a holder in another namespace or cluster.
-			if vacant && c.alive && c.sidecarReason() == annotations.HeldElsewhere {
+			if vacant && c.alive && c.sidecarReason() == annotations.HeldElsewhere || waitsForOldPod(c.Pod) {
 				u.heldElsewhere = true
 			}
 		case c.alive:

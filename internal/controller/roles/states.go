@@ -14,7 +14,7 @@ const (
 	trialPending                      // the trial has not begun, still runs, or will be repeated
 	trialFailed                       // a Pod has failed, or the trial was interrupted too often
 	trialPassed
-	trialSkipped // another workload holds the lock, so the command cannot run
+	trialSkipped // another workload or an old Pod is the holder, so the command cannot run
 )
 
 // gateReason returns the reason for a Pod that is not on trial itself, and has not failed itself.

@@ -23,6 +23,7 @@ type situation struct {
 	roleLabel  string
 	now        time.Time
 	rivals     conflicts.Rivals
+	waits      conflicts.Waits
 	stale      []*corev1.Pod
 	lockPaused *bool // nil if it is unknown
 	plan       plan
@@ -120,7 +121,12 @@ func (s situation) addPlan(w *write) {
 func (s situation) addPauses(w *write) {
 	pod := w.pod
 	reasons := pauses.ReasonsOf(pod.Annotations)
+	_, waited := podview.WaitsFor(pod)
+	wait, decided := s.waits[pod.UID]
 	switch rival := s.rivals[pod]; {
+	case waited && !decided:
+	case wait != "":
+		reasons.Conflict = wait
 	case rival != nil:
 		other := rival.Namespace + "/" + rival.Name
 		if reasons.Conflict != other {
@@ -135,6 +141,12 @@ func (s situation) addPauses(w *write) {
 
 	first := reasons.Annotations()
 	maps.Copy(w.annotations, difference(pod.Annotations, first))
+
+	nudge, _ := nextNudge(pod, s.now)
+	if reasons.Conflict != pod.Annotations[annotations.Conflict] {
+		nudge = nudgeValue(0, s.now)
+	}
+	maps.Copy(w.annotations, difference(pod.Annotations, map[string]string{annotations.Nudge: nudge}))
 
 	if s.lockPaused == nil {
 		return

@@ -1,12 +1,14 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -21,6 +23,7 @@ import (
 	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/base/logging"
+	"github.com/podlease/podlease/internal/controller/conflicts"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/pauses"
 	"github.com/podlease/podlease/internal/pod/podsettings"
@@ -59,6 +62,8 @@ type Pods struct {
 	Settings  injection.Settings
 	Quorums   Quorums
 	Conflicts Conflicts
+	// Waits finds the old Pods of a workload. Its new Pods then start paused.
+	Waits func(ctx context.Context, pods ...*corev1.Pod) (conflicts.Waits, error)
 	// Paused reports whether a lock is paused in a namespace. Its new Pods then start paused.
 	Paused func(ctx context.Context, namespace, lock string) (bool, error)
 	// Live reads without a cache, because a cache often does not have a new Job yet.
@@ -136,11 +141,22 @@ func (p *Pods) inject(ctx context.Context, req admission.Request, pod *corev1.Po
 
 	stored := *result.Pod
 	stored.Namespace = req.Namespace // the Pod's own field may be empty
-	switch refusal, err := p.Conflicts(ctx, &stored); {
-	case err != nil:
-		return injection.Result{}, err
+	stored.UID = ""                  // the API server replaces the one of a copy
+
+	// Both checks wait for the API server, so they run at the same time.
+	var waits conflicts.Waits
+	var waitsErr error
+	var reading sync.WaitGroup
+	reading.Go(func() { waits, waitsErr = p.Waits(ctx, &stored) })
+	refusal, err := p.Conflicts(ctx, &stored)
+	reading.Wait()
+	switch err := cmp.Or(err, waitsErr); {
 	case refusal != "":
 		return injection.Result{Warnings: result.Warnings, Refusal: errors.New("podlease: " + refusal)}, nil
+	case err != nil:
+		return injection.Result{}, err
+	case waits[stored.UID] != "":
+		result.Pod.Annotations[annotations.Conflict] = waits[stored.UID]
 	}
 
 	paused, err := p.Paused(ctx, req.Namespace, result.Lock)

@@ -73,6 +73,9 @@ type Holder struct {
 	Term string
 	// Secret signs the redirects of later holders to this Pod. Only readers of the nodes know it.
 	Secret string
+	// OldApp means that IP is that of an old Pod, whose app gets the connections directly (rule 29). It
+	// comes only from the Pod's annotations, never from the nodes.
+	OldApp bool
 }
 
 // Report is the forwarder's state. The forwarder answers each order of its sidecar with one.

@@ -27,6 +27,7 @@ var (
 	errRejected = errors.New("the peer refuses connections: it is not active, or forwards other ports")
 	errSilent   = errors.New("no answer: the active app must be ready and listen on its Pod's IP address, " +
 		"and NetworkPolicies must allow the peer port")
+	errOldApp = errors.New("the old Pod's app does not answer: it has stopped, or a NetworkPolicy blocks the app's port")
 )
 
 // dispatch dials for the queued connections, in the order of their arrival.
@@ -38,7 +39,7 @@ func (r *Relay) dispatch(p *port) {
 	if r.order.Unready && target.Local() {
 		r.shed(p)
 	}
-	if target != routing.App && target != routing.Peer {
+	if target != routing.App && !target.Remote() {
 		return
 	}
 	for i := 0; i < batch && p.in[queued].Len() > 0 && r.now >= p.retryAt; i++ {
@@ -79,9 +80,9 @@ func (r *Relay) dial(c *connection) error {
 	c.route = r.decision.Route
 	c.hurries = r.mustHurry(c)
 	r.enter(c, dialing)
-	number := c.port.Peer
-	if c.route.Target == routing.App {
-		number = c.port.App
+	number := c.port.App
+	if c.route.Target == routing.Peer {
+		number = c.port.Peer
 	}
 	s, err := r.dialer.dial(r.now, netip.AddrPortFrom(c.route.IP, number))
 	if err != nil {
@@ -166,6 +167,9 @@ func (r *Relay) greet(c *connection) {
 
 func (r *Relay) dialFailed(c *connection, err error) {
 	c.port.failure = err
+	if c.route.Target == routing.OldApp {
+		c.port.failure = errOldApp
+	}
 	c.port.retryAt = r.now + tick
 	r.requeue(c)
 }
@@ -199,7 +203,7 @@ func (r *Relay) reroute(p *port, before, route routing.Route) {
 	}
 	// An earlier holder resets its connections itself, unless its machine has failed.
 	for c := range p.each(open) {
-		if c.route.Target == routing.Peer && route.Target != routing.Nowhere && c.route != route {
+		if c.route.Target.Remote() && route.Target != routing.Nowhere && c.route != route {
 			c.server.probeQuickly()
 		}
 	}

@@ -21,17 +21,21 @@ const (
 	Peer                      // the forwarder of the active Pod
 	StartingApp               // new connections wait here, also those of standbys, until the target is App
 	StoppingApp               // they wait here too, until the next holder is known
+	OldApp                    // the app of an old Pod that the lease does not stop
 )
 
 func (t Target) String() string {
-	return [...]string{"nowhere", "app", "peer", "starting app", "stopping app"}[t]
+	return [...]string{"nowhere", "app", "peer", "starting app", "stopping app", "old app"}[t]
 }
 
 // Opens reports whether the forwarder may open a connection to the app without a new order.
 func (t Target) Opens() bool { return t == App || t == StartingApp }
 
 // Local reports whether this Pod has the term, and so accepts the connections of standbys.
-func (t Target) Local() bool { return t != Nowhere && t != Peer }
+func (t Target) Local() bool { return t != Nowhere && !t.Remote() }
+
+// Remote reports whether the connections go to another Pod.
+func (t Target) Remote() bool { return t == Peer || t == OldApp }
 
 // Route says where new connections go.
 type Route struct {
@@ -175,10 +179,11 @@ func (m *StateMachine) Decide(now time.Duration) Decision {
 	// The new connections.
 	permitted := !m.withdrawn && waitsFor(m.permit.Deadline-m.permit.Budget)
 	switch stage := m.permit.Stage; {
+	case !permitted && !MayDial(m.podIP, m.holder.IP):
+	case !permitted && m.holder.OldApp:
+		d.Route = Route{Target: OldApp, IP: m.holder.IP}
 	case !permitted:
-		if MayDial(m.podIP, m.holder.IP) {
-			d.Route = Route{Peer, m.holder.IP, m.holder.Term}
-		}
+		d.Route = Route{Peer, m.holder.IP, m.holder.Term}
 	// An app may become ready only through a request, so the wait for its probe has a limit.
 	case stage == protocol.Starting && waitsFor(m.began+m.HurryAfter()),
 		m.awaitsInitialDelay() && waitsFor(m.permit.WarmAt):

@@ -62,7 +62,7 @@ const (
 	SavedPaused   = Prefix + "saved-paused"   // controller, tool -> controller, tool
 	LockPaused    = Prefix + "lock-paused"    // webhook, controller -> sidecar, controller, tool
 	Turn          = Prefix + "turn"           // tool -> sidecar
-	Nudge         = Prefix + "nudge"          // tool -> kubelet, which then updates the sidecar's files
+	Nudge         = Prefix + "nudge"          // tool, controller -> kubelet, which then updates the sidecar's files
 	AskedIn       = Prefix + "asked-in"       // controller -> sidecar, controller
 	Trial         = Prefix + "trial"          // controller -> sidecar, controller
 	WaitedFor     = Prefix + "waited-for"     // sidecar -> controller, for reliefs and rollouts
@@ -71,8 +71,32 @@ const (
 	LockHash  = Prefix + "lock-hash"  // webhook -> webhook, controller
 	NodesHash = Prefix + "nodes-hash" // webhook -> webhook
 	SameAs    = Prefix + "same-as"    // webhook -> webhook, controller, tool
-	Conflict  = Prefix + "conflict"   // controller -> sidecar, controller, tool
+	Conflict  = Prefix + "conflict"   // webhook, controller -> sidecar, controller, tool; see OldPod
 )
+
+// OldPod is the JSON in [Conflict] of a Pod that waits, because its lease does not stop an old Pod of
+// its workload. Every sidecar pauses for any value of that key. A controller that does not know the
+// wait removes the value, so a rollback leaves no Pod waiting.
+type OldPod struct {
+	// Name is that of the old Pod. If none exists, Set is the ReplicaSet or StatefulSet that can create one.
+	Name string `json:"oldPod,omitempty"`
+	Set  string `json:"oldSet,omitempty"`
+	// Lock is set if the old Pod has a forwarder and the same Redis nodes. The waiting Pod's clients then go
+	// to the holder of this lock. Otherwise they go to the app at Address, if there is one.
+	Lock    string `json:"lock,omitempty"`
+	Address string `json:"address,omitempty"`
+}
+
+// Exists reports whether the value names something to wait for.
+func (o OldPod) Exists() bool { return o.Name != "" || o.Set != "" }
+
+// Reason says to people why the Pod waits.
+func (o OldPod) Reason() string {
+	if o.Name == "" {
+		return "waits while " + o.Set + " can create an old Pod that the lease does not stop"
+	}
+	return "waits for the end of old Pod " + o.Name + ", which the lease does not stop"
+}
 
 // TrialForSidecar is the part of the JSON in [Trial] that the sidecar reads. The controller writes
 // it.

@@ -17,7 +17,8 @@ type Reasons struct {
 	Own string
 	// Lock means that the pause of the lock has reached the Pod.
 	Lock bool
-	// Conflict names a Pod of the lock with other Redis nodes. It is empty without a conflict.
+	// Conflict names a Pod of the lock with other Redis nodes, or an [annotations.OldPod]. It is empty
+	// without a conflict.
 	Conflict string
 
 	oldSidecar bool

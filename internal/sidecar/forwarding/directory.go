@@ -30,6 +30,7 @@ const (
 // holder's. One node is enough, because the active Pod checks each connection.
 type directory struct {
 	nodes   []redlock.Node
+	prefix  string
 	key     string
 	timeout time.Duration
 	// replies has room for all open requests. If it is full anyway, the next round repeats them.
@@ -58,13 +59,23 @@ func newDirectory(locker *redlock.Locker, lock string) *directory {
 	opt := locker.Options()
 	size := locker.Size()
 	d := &directory{
-		key: opt.KeyPrefix + lock + addressSuffix, timeout: opt.NodeTimeout,
-		replies: make(chan reply, 16*size), entries: make([]entry, size),
+		prefix: opt.KeyPrefix, timeout: opt.NodeTimeout, replies: make(chan reply, 16*size), entries: make([]entry, size),
 	}
+	d.follow(lock)
 	for i := range size {
 		d.nodes = append(d.nodes, locker.Node(i))
 	}
 	return d
+}
+
+// follow makes the directory use the key of a lock.
+func (d *directory) follow(lock string) {
+	if key := d.prefix + lock + addressSuffix; key != d.key {
+		d.publish("")
+		d.key = key
+		d.sentAt = 0
+		clear(d.entries)
+	}
 }
 
 func formatHolder(h protocol.Holder) string { return h.IP.String() + " " + h.Term + " " + h.Secret }

@@ -4,6 +4,7 @@
 package forwarding
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -57,6 +58,9 @@ type Forwarder struct {
 	orders  protocol.Mailbox[protocol.Order] // of the last connection
 	// lingers makes Run watch the holder's address, and holderKnown is the result.
 	lingers, holderKnown bool
+	// oldLock and oldApp are zero unless the Pod waits for an old one.
+	oldLock string
+	oldApp  netip.Addr
 }
 
 var _ election.Forwarder = (*Forwarder)(nil)
@@ -89,6 +93,15 @@ func (f *Forwarder) SetUnready(unready bool) { f.change(func() { f.permits.SetUn
 
 // LeavePorts says whether the forwarder must leave the app's ports to the Pod's other containers.
 func (f *Forwarder) LeavePorts(leave bool) { f.change(func() { f.permits.LeavePorts(leave) }) }
+
+// FollowOldPod sends the clients to the holder of another lock, or to an app without a forwarder.
+// Empty values end that.
+func (f *Forwarder) FollowOldPod(lock, address string) {
+	f.change(func() {
+		f.oldLock = lock
+		f.oldApp, _ = netip.ParseAddr(address) // without an address, the clients wait
+	})
+}
 
 // Passing implements election.Forwarder.
 func (f *Forwarder) Passing() bool {
@@ -221,6 +234,10 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 	now := boottime.Now()
 	facts := f.facts(candidate)
 	f.mu.Lock()
+	if f.oldApp.IsValid() {
+		facts.Other = protocol.Holder{IP: f.oldApp, OldApp: true}
+	}
+	lock := cmp.Or(f.oldLock, f.cfg.Lock)
 	u := f.permits.Update(now, facts)
 	orders := f.orders
 	readInterval := f.search.advance(now, facts.Leadership, f.permits.report.Seeking)
@@ -232,6 +249,7 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 
 	var address string
 	if u.Term != "" { // also while requests finish, so that the forwarder sees the standbys' waiting clients
+		lock = f.cfg.Lock
 		address = formatHolder(protocol.Holder{IP: f.cfg.PodIP, Term: u.Term, Secret: f.secret})
 		u.Order.Permit.Secret = f.secret
 		u.Order.Former = f.directory.former
@@ -241,6 +259,7 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 		orders.Put(u.Order)
 	}
 
+	f.directory.follow(lock)
 	f.directory.publish(address)
 	return min(u.Next-now, f.directory.refresh(now, readInterval))
 }

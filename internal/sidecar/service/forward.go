@@ -37,6 +37,7 @@ func (s *sidecar) forwarding() *succession.Forwarding {
 	return &succession.Forwarding{
 		StepsDown: s.opt.OnRetire != config.OnRetireStay, WhenReady: s.opt.OnRetire == config.OnRetireWhenReady,
 		OnReady: s.forwarder.Ready, LeavePorts: s.forwarder.LeavePorts, SetUnready: s.forwarder.SetUnready,
+		FollowOldPod: s.forwarder.FollowOldPod,
 	}
 }
 

@@ -16,7 +16,7 @@ type orders struct {
 	known                    bool // the sidecar has read the annotations
 	stripped                 bool // the Pod has started without the webhook's label or annotation
 	copy, paused, lockPaused bool
-	conflict                 bool   // another Pod of the lock has other Redis nodes
+	conflict                 bool   // another Pod of the lock has other Redis nodes, or oldPod exists
 	priority, limit          int    // the user's priority, and the controller's limit for it
 	stepDown, turn           string // each new value counts once
 	app                      string // the name of the app's container
@@ -28,6 +28,7 @@ type orders struct {
 	onTrial                  bool   // an old revision gets the role back if this Pod fails
 	relieve                  string // the name of a holder's Pod that Kubernetes has given up
 	changes                  int    // how often the kubelet has shown other annotations
+	oldPod                   annotations.OldPod
 	last                     map[string]string
 }
 
@@ -64,6 +65,7 @@ func (o *orders) read(p podinfo.Pod, cfg *Config, warn func(message, key, about 
 	o.othersUnready = o.unready != "" && o.unready != o.app
 	o.lockPaused = a[annotations.LockPaused] != ""
 	o.conflict = a[annotations.Conflict] != ""
+	o.oldPod = oldPod(a)
 
 	switch value := a[annotations.Paused]; value {
 	case "", annotations.False, annotations.True:
@@ -100,4 +102,10 @@ func trialCanFail(a map[string]string) bool {
 	var trial annotations.TrialForSidecar
 	_ = json.Unmarshal([]byte(a[annotations.Trial]), &trial)
 	return trial.CanFail
+}
+
+// oldPod returns a zero value unless the Pod waits for an old one.
+func oldPod(a map[string]string) (old annotations.OldPod) {
+	_ = json.Unmarshal([]byte(a[annotations.Conflict]), &old)
+	return old
 }

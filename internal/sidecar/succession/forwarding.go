@@ -14,6 +14,8 @@ type Forwarding struct {
 	SetUnready func(unready bool)
 	// LeavePorts gets whether another container may need the app's ports. It must not block.
 	LeavePorts func(leave bool)
+	// FollowOldPod gets where the clients go while the Pod waits for an old one. It must not block.
+	FollowOldPod func(lock, address string)
 }
 
 // advise changes the advice for a Pod with a forwarder. A standby offers to take over even if its

@@ -41,6 +41,7 @@ type standing struct {
 	relief reliefAdvice
 	// leavePorts makes the forwarder leave the app's ports to another container.
 	leavePorts bool
+	oldPod     annotations.OldPod // gets the forwarder's clients
 }
 
 // pause says who has paused the candidate. Its text is the reason that people read. The candidate
@@ -111,10 +112,15 @@ func (m *stateMachine) decide(now time.Duration, f facts) (s standing) {
 	s.relief = m.relief.advise(now, f)
 	s.yield = s.yield || s.relief.yield
 	s.leavePorts = m.forwarding != nil && m.others.mayNeedPorts(now, f.pod)
+	if m.forwarding != nil {
+		s.oldPod = f.pod.oldPod
+	}
 
 	switch { // May the candidate contend?
 	case f.pod.copy:
 		s.pause = pausedCopy
+	case f.pod.oldPod.Exists():
+		s.pause = pause(f.pod.oldPod.Reason())
 	case f.pod.conflict:
 		s.pause = pausedConflict
 	case f.pod.paused && f.pod.lockPaused:

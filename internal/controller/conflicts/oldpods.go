@@ -1,0 +1,233 @@
+package conflicts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/podlease/podlease/internal/controller/paging"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/nodelist"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// This file finds the old Pod for which a Pod must wait (rule 29 in docs/architecture.md).
+
+// Waits has, by Pod, the value of podlease.io/conflict with which it waits. It is empty for a Pod that
+// may contend.
+type Waits map[types.UID]string
+
+// Waits decides for Pods of one namespace, which are new or wait already. It reads each revision's
+// surroundings once. After an error, the result lacks the Pods for which it has no answer.
+func (c Checker) Waits(ctx context.Context, pods ...*corev1.Pod) (Waits, error) {
+	type origin struct{ kind, workload, revision string }
+	groups := map[origin][]*corev1.Pod{}
+	for _, pod := range pods {
+		o := origin{podview.SetKind(pod), podview.WorkloadName(pod), podview.Revision(pod)}
+		groups[o] = append(groups[o], pod)
+	}
+
+	waits := Waits{}
+	var errs []error
+	for o, pods := range groups {
+		found, err := c.survey(ctx, pods[0])
+		if err != nil {
+			errs = append(errs, fmt.Errorf("look for old Pods of %s: %w", o.workload, err))
+			continue
+		}
+		for _, pod := range pods {
+			waits[pod.UID] = encode(found.obstacle(pod))
+		}
+	}
+	return waits, errors.Join(errs...)
+}
+
+func encode(old annotations.OldPod) string {
+	if !old.Exists() {
+		return ""
+	}
+	text, _ := json.Marshal(old) //nolint:errchkjson // it has only strings
+	return string(text)
+}
+
+// survey has what escapes the lease of one revision.
+type survey struct {
+	pods []oldPod
+	sets []oldSet
+}
+
+// oldPod is what a decision needs to know about a Pod.
+type oldPod struct {
+	annotations.OldPod
+	place
+	waits, deleted bool
+}
+
+// serves reports whether clients can go to the Pod, and will not have to leave it soon.
+func (o oldPod) serves() bool { return !o.deleted && (o.Lock != "" || o.Address != "") }
+
+// survey reads the sets before the Pods. A set that wants no Pod, and has seen that, adds none later.
+func (c Checker) survey(ctx context.Context, pod *corev1.Pod) (s survey, err error) {
+	w, err := readWorkload(ctx, c.Live, pod)
+	switch {
+	case err != nil:
+		return s, err
+	case w == nil:
+		return c.surveyNamed(ctx, pod)
+	}
+	s.sets = w.oldSets
+
+	selector, err := c.narrow(ctx, w.otherRevisions, pod)
+	if err != nil {
+		return s, err
+	}
+	unfinished := fields.AndSelectors(
+		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodSucceeded)),
+		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodFailed)))
+	enough := errors.New("no other Pod can change the decision")
+	err = paging.Each(ctx, c.Live, &corev1.PodList{}, func(other *corev1.Pod) error {
+		if !w.owns(other) || !escapes(other, pod) {
+			return nil
+		}
+		old := describe(other, pod)
+		s.pods = append(s.pods, old)
+		if old.serves() {
+			return enough
+		}
+		return nil
+	}, client.InNamespace(pod.Namespace), client.MatchingLabelsSelector{Selector: selector},
+		client.MatchingFieldsSelector{Selector: unfinished})
+	if err != nil && !errors.Is(err, enough) {
+		return s, fmt.Errorf("list Pods: %w", err)
+	}
+	return s, nil
+}
+
+// narrow leaves out the Pods of the same lock, unless the cache knows one that escapes. So the API
+// server returns no Pod in an ordinary rollout.
+func (c Checker) narrow(ctx context.Context, selector labels.Selector, pod *corev1.Pod) (labels.Selector, error) {
+	// A Pod whose sidecar another injector has removed keeps the lock's label, but has no lock.
+	for _, lock := range []nodelist.Lock{nodelist.LockOf(pod), {Namespace: pod.Namespace}} {
+		cached, err := PodsOf(ctx, c.Cached, lock)
+		if err != nil || slices.ContainsFunc(cached, func(other *corev1.Pod) bool { return escapes(other, pod) }) {
+			return selector, err
+		}
+	}
+	otherLock, err := labels.NewRequirement(annotations.LockHash, selection.NotEquals,
+		[]string{pod.Labels[annotations.LockHash]})
+	if err != nil {
+		return nil, err
+	}
+	return selector.Add(*otherLock), nil
+}
+
+// surveyNamed is for a Pod without a workload, as while a user replaces a StatefulSet with
+// --cascade=orphan. Such a Pod keeps waiting for the Pod that it names.
+func (c Checker) surveyNamed(ctx context.Context, pod *corev1.Pod) (s survey, err error) {
+	named, _ := podview.WaitsFor(pod)
+	if named.Name == "" || len(content.IsPathSegmentName(named.Name)) > 0 { // users can write the annotation
+		return s, nil
+	}
+	other := &corev1.Pod{}
+	if err := c.Live.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: named.Name}, other); err != nil {
+		return s, client.IgnoreNotFound(err)
+	}
+	if escapes(other, pod) {
+		s.pods = append(s.pods, describe(other, pod))
+	}
+	return s, nil
+}
+
+func escapes(other, pod *corev1.Pod) bool {
+	return !podview.Finished(other) && podview.GuardOf(other).Escapes(podview.GuardOf(pod))
+}
+
+// describe also decides how the clients of a waiting Pod reach the other Pod's app.
+func describe(other, pod *corev1.Pod) oldPod {
+	o := oldPod{place: placeOf(other), deleted: other.DeletionTimestamp != nil}
+	o.Name = other.Name
+	_, o.waits = podview.WaitsFor(other)
+
+	forwards := podview.Named(other.Spec.InitContainers, podview.ForwarderName) != nil
+	role := other.Labels[cmp.Or(podview.Flag(other, "role-label"), annotations.Role)]
+	ready := podview.Condition(other, corev1.PodReady).Status == corev1.ConditionTrue
+	switch {
+	case o.waits:
+	case forwards && !nodelist.Of(other).Conflicts(nodelist.Of(pod)):
+		o.Lock = o.guard.Lock
+	case ready && role != annotations.RoleStandby: // a deleted Pod stays Ready for as long as its app answers
+		o.Address = other.Status.PodIP
+	}
+	return o
+}
+
+// obstacle returns what the Pod waits for, or a zero value. It prefers the Pod that is best for clients.
+func (s survey) obstacle(pod *corev1.Pod) annotations.OldPod {
+	own := placeOf(pod)
+	pods := slices.DeleteFunc(slices.Clone(s.pods), func(o oldPod) bool {
+		takesTurns := o.waits && waitsToo(o.guard, own.guard)
+		// No deleted Pod stops waiting. A new Pod has no place yet, so it comes last.
+		return takesTurns && (o.deleted || pod.UID != "" && own.compare(o.place) < 0)
+	})
+	if len(pods) > 0 {
+		return slices.MinFunc(pods, func(a, b oldPod) int {
+			return cmp.Or(trueFirst(a.serves(), b.serves()), trueFirst(a.Address != "", b.Address != ""),
+				trueFirst(b.waits, a.waits))
+		}).OldPod
+	}
+
+	for _, set := range s.sets {
+		// Two sets with different locks may create a Pod each at the same moment, so both Pods must begin
+		// to wait. A Pod that cannot start keeps waiting, or it would keep the other from working.
+		if !set.waitsToo || !own.runs {
+			return annotations.OldPod{Set: set.name}
+		}
+	}
+	return annotations.OldPod{}
+}
+
+// waitsToo reports whether a Pod with the other guard waits for one with this guard, and runs no app
+// meanwhile that this guard would stop.
+func waitsToo(other, own podview.Guard) bool {
+	return own.Escapes(other) && (other.Exec || !own.Exec)
+}
+
+// place orders the waiting Pods with different locks. All Pods use one order, so they never wait in a
+// circle.
+type place struct {
+	guard   podview.Guard
+	runs    bool
+	created int64
+	uid     types.UID
+}
+
+func placeOf(pod *corev1.Pod) place {
+	return place{podview.GuardOf(pod), pod.Status.Phase == corev1.PodRunning, pod.CreationTimestamp.Unix(), pod.UID}
+}
+
+// compare puts a Pod without podlease exec first, because its app runs anyway.
+func (p place) compare(other place) int {
+	return cmp.Or(trueFirst(other.guard.Exec, p.guard.Exec), trueFirst(p.runs, other.runs),
+		cmp.Compare(p.created, other.created), cmp.Compare(p.uid, other.uid))
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}

@@ -1,0 +1,55 @@
+package roles
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/controller/conflicts"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// This file ends the waits for old Pods (rule 29 in docs/architecture.md). Only the webhook begins one.
+
+// The cache lacks Pods without a sidecar, so the controller asks the API server again and again. It asks
+// less often in a rollout that seems to have stalled, as at a partition.
+const (
+	recheckOldPods = time.Second
+	recheckStalled = 3 * time.Second
+	stalledAfter   = 10 * time.Minute
+)
+
+// waitsForOldPod is false for a deleted Pod, whose wait never ends. Other Pods rely on that.
+func waitsForOldPod(pod *corev1.Pod) bool {
+	_, waits := podview.WaitsFor(pod)
+	return waits && pod.DeletionTimestamp == nil && !podview.Finished(pod)
+}
+
+// readWaits decides which Pods of a namespace keep waiting. It returns when to ask again, or zero. The
+// caller must call written after it has patched the Pods: until then, no other lock of the namespace
+// may decide, because Pods with different locks could both find that they go first.
+func (c *Controller) readWaits(
+	ctx context.Context, pods []*corev1.Pod,
+) (waits conflicts.Waits, again time.Duration, written func()) {
+	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !waitsForOldPod(pod) })
+	if len(pods) == 0 {
+		return nil, 0, func() {}
+	}
+	namespace := pods[0].Namespace
+	c.deciding.LockKey(namespace)
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	waits, err := c.OldPods.Waits(ctx, pods...)
+	if err != nil {
+		c.Log.Error(err, "pods keep waiting for old Pods", "namespace", namespace)
+	}
+
+	again = recheckStalled
+	if slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return time.Since(p.CreationTimestamp.Time) < stalledAfter }) {
+		again = recheckOldPods
+	}
+	return waits, again, func() { _ = c.deciding.UnlockKey(namespace) } // it never fails
+}

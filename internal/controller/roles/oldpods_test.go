@@ -1,0 +1,63 @@
+package roles
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/podlease/podlease/internal/controller/conflicts"
+	"github.com/podlease/podlease/internal/pod/annotations"
+)
+
+const forOldPod = `{"oldPod":"old"}`
+
+func TestOnlyADecisionEndsTheWaitForAnOldPod(t *testing.T) {
+	const next = `{"oldPod":"next"}`
+	for name, c := range map[string]struct {
+		waits conflicts.Waits
+		rival bool
+		want  string
+	}{
+		"the API server has not answered":    {want: forOldPod},
+		"the same, beside other Redis nodes": {rival: true, want: forOldPod},
+		"another old Pod is left":            {waits: conflicts.Waits{"uid-a": next}, rival: true, want: next},
+		"only other Redis nodes are left":    {waits: conflicts.Waits{"uid-a": ""}, rival: true, want: "shop/b"},
+		"the last old Pod has ended":         {waits: conflicts.Waits{"uid-a": ""}},
+	} {
+		pod := podNamed("a", annotated(annotations.Conflict, forOldPod))
+		s := situation{pods: cached(t, pod), waits: c.waits}
+		if c.rival {
+			s.rivals = conflicts.Rivals{s.pods[0]: podNamed("b")}
+		}
+		applyTo(pod, s.writes()[0].whole().annotations)
+		if got := pod.Annotations[annotations.Conflict]; got != c.want {
+			t.Errorf("%s: the conflict is %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// Each step begins with only the stored Pod, as a new leader does.
+func TestTheControllerNudgesTheKubeletAfterAResume(t *testing.T) {
+	pod := podNamed("a", annotated(annotations.Conflict, forOldPod))
+	start := time.Unix(1000, 0)
+	var changes []time.Duration
+	for now := start; len(changes) < 20; {
+		s := situation{pods: cached(t, pod), waits: conflicts.Waits{pod.UID: ""}, now: now}
+		if patch := s.writes()[0].whole().annotations; len(patch) > 0 {
+			applyTo(pod, patch)
+			changes = append(changes, now.Sub(start)/time.Second)
+			continue
+		}
+		_, after := nextNudge(s.pods[0], now)
+		if after == 0 {
+			break
+		}
+		now = now.Add(after)
+	}
+	if want := []time.Duration{0, 1, 3, 7, 15, 31, 63}; !slices.Equal(changes, want) {
+		t.Errorf("the Pod changes after %d seconds, want %d", changes, want)
+	}
+	if left, found := pod.Annotations[annotations.Nudge]; found {
+		t.Errorf("the nudge %q stays", left)
+	}
+}
