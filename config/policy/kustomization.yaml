@@ -10,6 +10,8 @@ resources:
 - leases_validating_admission_policy_binding.yaml
 - mode_validating_admission_policy.yaml
 - mode_validating_admission_policy_binding.yaml
+- removal_validating_admission_policy.yaml
+- removal_validating_admission_policy_binding.yaml
 - required_validating_admission_policy.yaml
 - required_validating_admission_policy_binding.yaml
 - role_label_validating_admission_policy.yaml

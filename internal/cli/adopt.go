@@ -100,7 +100,7 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 		Default: "the image's", Allowed: "a signal, such as TERM, QUIT or SIGINT",
 	})
 	f.Texts(&o.accepted, settings.Flag{
-		Name: "accept", Usage: "add a standby although it has this part too; you can repeat the flag",
+		Name: "accept", Usage: "a part that does no harm, for podlease.io/accept; you can repeat the flag",
 		Allowed: "names that adopt has printed, with commas, such as container/migrate,volume/cache",
 	})
 

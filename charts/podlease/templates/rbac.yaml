@@ -84,6 +84,12 @@ rules:
 - apiGroups: [batch]
   resources: [jobs]
   verbs: [get]
+- apiGroups: [apps] # to refuse workloads of two kinds with one default lock
+  resources: [deployments]
+  verbs: [get]
+- apiGroups: [batch] # the same, and to refuse different jobs with one lock
+  resources: [cronjobs]
+  verbs: [get, list]
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [rolebindings]
   verbs: [get, list, watch{{ if .Values.rbac.manage }}, update, delete{{ end }}]

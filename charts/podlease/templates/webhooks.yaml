@@ -86,7 +86,7 @@ metadata:
   {{- include "podlease.annotations" (list . $annotations) }}
 webhooks:
 # Checks a workload when you apply it. The other webhook checks its Pods again, so this one may be down.
-# It also gets the update that removes podlease, and warns if two apps could then run.
+# It also gets the update that removes podlease, and keys with a misspelled prefix, such as podlease/mode.
 - name: check.podlease.io
   admissionReviewVersions: [v1]
   sideEffects: None
@@ -123,5 +123,5 @@ webhooks:
       [object, oldObject].exists(o, o != null &&
       [o.metadata, o.spec.?jobTemplate.?metadata.orValue({}),
       has(o.spec.jobTemplate) ? o.spec.jobTemplate.spec.template.?metadata.orValue({}) : o.spec.template.?metadata.orValue({})].exists(m,
-      m.?annotations.orValue({}).exists(k, k.startsWith('podlease.io/')) ||
-      m.?labels.orValue({}).exists(k, k.startsWith('podlease.io/'))))
+      [m.?annotations.orValue({}), m.?labels.orValue({})].exists(keys,
+      keys.exists(k, k.matches('(?i)^(pod.?l|[pod]{1,4}.?lease)')))))

@@ -10,6 +10,7 @@ const (
 	Note      Severity = iota // a workload that works may have it, so doctor's exit code stays 0
 	Suspicion                 // a mistake while the workload lacks a Pod, and otherwise a note
 	Mistake                   // doctor warns
+	Ambiguity                 // work may be doubled or lost: a mistake, and a refusal of the write that brings it
 	Refusal                   // the webhook refuses the workload or its Pods
 )
 
@@ -61,12 +62,24 @@ type row struct {
 	check func(Workload, Cluster) []podplan.Finding
 }
 
-const general = "workload-warning"
+const (
+	general   = "workload-warning"
+	ambiguous = "ambiguous-workload"
+)
 
 // catalogue has all findings, in the order in which users read them. A finding has the row of its
 // check, unless it names another kind.
 var catalogue = []row{
 	{"workload-refused", Rating{Refusal, all, "webhook-refuses-a-pod"}, exists, Workload.refused},
+	{"misplaced-setting", Rating{Ambiguity, all, ambiguous}, exists, Workload.ignoredKeys},
+	{podplan.GuessedApp, Rating{Ambiguity, all, ambiguous}, asks, Workload.guessedCommand},
+	{"default-lock-shared", Rating{Ambiguity, all, ambiguous}, asks, Workload.namesakes},
+	{"runs-shared", Rating{Ambiguity, all, ambiguous}, asks, Workload.otherJobsOfLock},
+	{"init-without-lease", Rating{Ambiguity, all, ambiguous}, asks, Workload.initContainersOfCopies},
+	{"client-address-lost", Rating{Ambiguity, all, ambiguous}, asks, Workload.hiddenClients},
+	{"part-loses-work", Rating{Ambiguity, all, ambiguous}, asks, Workload.partsThatLoseWork},
+	{"old-pods-scaled", Rating{Ambiguity, Apply, ambiguous}, asks, Workload.oldPodsScaled},
+	{"rollout-never-ends", Rating{Ambiguity, Apply, ambiguous}, asks, Workload.gatedBehindOldPods},
 	{"pods-not-created", Rating{Mistake, Doctor, "webhook-refuses-a-pod"}, injected, Workload.podsNotCreated},
 	{"long-ttl", Rating{Suspicion, Adopt | Doctor, "webhook-refuses-a-pod"}, injected, Workload.longTTL},
 	{"podlease-removed", Rating{Mistake, Apply, "two-active-pods"}, exists, Workload.removed},
@@ -121,6 +134,5 @@ var catalogue = []row{
 	{podplan.PartInStandby, Rating{Note, hint, general}, injected, Workload.partsInStandby},
 	{podplan.StandbyMissing, Rating{Mistake, Doctor, "standby-missing"}, asks, Workload.missingStandby},
 	{podplan.StandbysRemoved, Rating{Note, Apply, general}, exists, nil},
-	{"old-pods-scaled", Rating{Mistake, Apply, general}, asks, Workload.oldPodsScaled},
 	{podplan.StandbysUnused, Rating{Note, Apply, general}, asks, Workload.firstStandby},
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/podlease/podlease/internal/admission/injection"
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -62,7 +63,8 @@ func CheckPod(pod *corev1.Pod, c Cluster) []Finding {
 // Findings runs the catalogue for an audience. Outside [Check], it makes no trial injection, and
 // omits what needs one.
 func (w Workload) Findings(c Cluster, audience Audience) (out []Finding) {
-	said := map[string]bool{}
+	said := sets.New[string]() // several checks can find the same, and the trial repeats some as its warnings
+	accepted := podsettings.Accepted(w.Pod.Annotations)
 	reached := exists
 	switch {
 	case w.trial.Pod != nil:
@@ -75,10 +77,14 @@ func (w Workload) Findings(c Cluster, audience Audience) (out []Finding) {
 			continue
 		}
 		for _, f := range r.check(w, c) {
-			if !said[f.String()] { // the trial repeats some findings as its warnings
-				out = append(out, r.rate(f))
-				said[f.String()] = true
+			if f.Settled || slices.Contains(accepted, f.Subject) || !insertNew(said, f.String()) {
+				continue
 			}
+			rated := r.rate(f)
+			if rated.Severity == Ambiguity && r.refuses(f, c) {
+				rated.Severity = Refusal
+			}
+			out = append(out, rated)
 		}
 	}
 	return out

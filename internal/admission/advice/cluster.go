@@ -21,13 +21,14 @@ type Cluster struct {
 	RoleLabel string
 	// Installed has the controller's settings for [CheckOffline]. It is nil if they are unknown.
 	Installed *podsettings.Installation
-	// Write is the request that the webhook checks.
+	// Write is the request that the webhook checks, or that adopt plans.
 	Write Write
 	// LockPods have the metadata of the unfinished Pods of a CronJob's lock. The webhook reads them in
-	// place of Workloads, which it may not list.
+	// place of all Workloads, which it may not list.
 	LockPods []corev1.Pod
 
-	// Of these, the webhook reads only Services, if [Workload.NeedsServices], and claims.
+	// Of these, the webhook reads only Services, if [Workload.NeedsServices], claims, and the workloads
+	// that may have the same lock by mistake.
 	Services    []*corev1.Service
 	Claims      []*corev1.PersistentVolumeClaim
 	Policies    []*networkingv1.NetworkPolicy

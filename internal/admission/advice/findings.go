@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,31 +16,6 @@ import (
 	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
-
-// misplaced finds settings outside the Pod template, which have no effect (istio/istio#3664). It
-// accepts a setting that the template has too, because many charts annotate both.
-func (w Workload) misplaced(Cluster) []podplan.Finding {
-	outside := []map[string]string{w.Object.GetAnnotations()}
-	if w.CronJob != nil {
-		outside = append(outside, w.CronJob.JobTemplate.Annotations)
-	}
-	var keys []string
-	for _, k := range podsettings.Keys() {
-		differs := func(written map[string]string) bool {
-			v, set := written[k.Name]
-			inTemplate := v == w.Template.Annotations[k.Name] || v == w.Template.Labels[k.Name]
-			return set && !inTemplate
-		}
-		if k.Author != podsettings.Podlease && slices.ContainsFunc(outside, differs) {
-			keys = append(keys, k.Name)
-		}
-	}
-	if len(keys) == 0 {
-		return nil
-	}
-	return found(fmt.Sprintf("put it under %s.metadata.annotations", w.Path),
-		"%s has no effect on the %s itself", strings.Join(keys, ", "), w.Kind)
-}
 
 func (w Workload) selectorHasRole(c Cluster) []podplan.Finding {
 	if w.Selector == nil || w.Selector.MatchLabels[c.roleLabel()] == "" {
@@ -165,6 +139,18 @@ func (w Workload) unstableLock(Cluster) []podplan.Finding {
 }
 
 func (w Workload) guessedApp(Cluster) []podplan.Finding { return w.Guess() }
+
+// guessedCommand finds a guess that decides which container gets podlease exec. After a wrong one, the
+// app works in each Pod.
+func (w Workload) guessedCommand(Cluster) []podplan.Finding {
+	if !w.Exec {
+		return nil
+	}
+	if guess := w.Guess(); len(guess) > 0 {
+		return about(w.AppName(), false, guess)
+	}
+	return []podplan.Finding{{Subject: w.AppName(), Settled: true}}
+}
 
 // SetsTimes reports whether the Pod template has a time that must fit the installation's other times.
 func (w Workload) SetsTimes() bool {

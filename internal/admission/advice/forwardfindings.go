@@ -217,3 +217,25 @@ func (w Workload) unreadyClients(c Cluster) (out []podplan.Finding) {
 	}
 	return out
 }
+
+// hiddenClients finds a Service that keeps the addresses of its clients, which the forwarder replaces
+// by a Pod's. At the app's own number, only the clients of a standby pass the forwarder.
+func (w Workload) hiddenClients(c Cluster) (out []podplan.Finding) {
+	for _, s := range w.Services(c) {
+		reachesStandbys := !w.Gated && s.Spec.Selector[c.roleLabel()] == ""
+		hides := func(r podplan.Route) bool {
+			sharesNumber := r.Sharing == podplan.Shared || r.Sharing == podplan.SharedIfAllowed
+			return leadsTo(w.Outline, s, r.Listen) || (reachesStandbys && sharesNumber && leadsTo(w.Outline, s, r.App))
+		}
+		if s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal || !slices.ContainsFunc(w.Routes, hides) {
+			continue
+		}
+		name := "service/" + s.Name
+		gating := fmt.Sprintf("use readiness gating in place of the forwarder: the mode %q with %s: %s",
+			annotations.ModeWorker, annotations.Readiness, annotations.ReadinessActive)
+		out = append(out, about(name, false, found(orAccept(gating, name),
+			"Service %s has externalTrafficPolicy: Local, but the forwarder gives its clients a Pod's address, "+
+				"so the app's address rules could admit each client", s.Name))...)
+	}
+	return out
+}

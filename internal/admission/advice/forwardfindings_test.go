@@ -150,7 +150,7 @@ func TestForwardedPortUnderExecNeedsNoRoleInItsService(t *testing.T) {
 }
 
 func TestNumberAtWhichAStandbyMayNotAnswer(t *testing.T) {
-	d := forwarding("on-loss", "exec")
+	d := forwarding("on-loss", "exec", "accept", "hook/preStop")
 	pod := &d.Spec.Template.Spec
 	pod.Containers[0].Ports[0].ContainerPort = 80
 	expectFinding(t, d, serviceTo("80"), "some container runtimes", `net.ipv4.ip_unprivileged_port_start to "80"`)

@@ -2,7 +2,9 @@ package advice
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -29,6 +31,34 @@ func (w Workload) ofSameLock(c Cluster) (same []Workload) {
 		}
 	}
 	return same
+}
+
+// namesakes finds the workloads of other kinds that have the same default lock. If one of both names
+// that lock, its user wants to share it.
+func (w Workload) namesakes(c Cluster) (out []podplan.Finding) {
+	if !w.HasDefaultLock() {
+		return nil
+	}
+	for _, other := range w.ofSameLock(c) {
+		if other.Kind == w.Kind || !other.HasDefaultLock() {
+			continue
+		}
+		chosen := w.Template.Annotations[annotations.Lock] != "" || other.Template.Annotations[annotations.Lock] != ""
+		out = append(out, about(other.Kind, chosen, found(
+			fmt.Sprintf("if this %s replaces the %s, set %s: %s; otherwise set it to a new name, such as %[4]s-%s",
+				w.Kind, other.Kind, annotations.Lock, w.Lock(), strings.ToLower(w.Kind)),
+			"%s %s has the same default lock, so only one of both would work", other.Kind, other.Name))...)
+	}
+	return out
+}
+
+// HasDefaultLock reports whether the workload can still start a Pod whose lock has the workload's name.
+func (w Workload) HasDefaultLock() bool {
+	ends := func(c batchv1.JobCondition) bool {
+		return c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed)
+	}
+	ended := w.Object.GetDeletionTimestamp() != nil || w.Job != nil && slices.ContainsFunc(w.Job.Status.Conditions, ends)
+	return !ended && w.Lock() == w.ID() && w.request().CronJob == "" && (w.WantsSidecar() || w.Mode != "")
 }
 
 // lockNeverFree finds a CronJob whose lock another workload keeps. A default lock has no kind in its

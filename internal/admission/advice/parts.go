@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,9 @@ type Part struct {
 	Harm Harm
 	// Effect says what would happen.
 	Effect string
+
+	// remedy is set if the part loses or repeats work in an ordinary hand-over.
+	remedy string
 }
 
 // Harm is the kind of trouble that a part can make.
@@ -37,7 +41,14 @@ const (
 )
 
 func part(name string, harm Harm, format string, args ...any) []Part {
-	return []Part{{name, harm, fmt.Sprintf(format, args...)}}
+	return []Part{{Name: name, Harm: harm, Effect: fmt.Sprintf(format, args...)}}
+}
+
+func losesWork(remedy string, parts []Part) []Part {
+	for n := range parts {
+		parts[n].remedy = remedy
+	}
+	return parts
 }
 
 // Parts lists what a standby has beside the app's command, which is all that podlease stops. It omits
@@ -54,7 +65,8 @@ func (w Workload) Parts(claims []*corev1.PersistentVolumeClaim) (parts []Part) {
 	}
 	if w.StatefulSet != nil {
 		for _, claim := range w.StatefulSet.VolumeClaimTemplates {
-			parts = append(parts, ownVolume(claim.Name)...)
+			parts = append(parts, losesWork("replace this entry of volumeClaimTemplates by a claim that all Pods share",
+				ownVolume(claim.Name))...)
 		}
 	}
 	parts = append(parts, w.podParts()...)
@@ -68,28 +80,40 @@ func (w Workload) StandsBy() bool {
 	return w.Exec && w.Mode != annotations.ModeCron && (w.Several() || secondPodInRollout)
 }
 
-// partsInStandby reports the parts of a workload that has standbys, even if only in a rollout.
+// partsThatLoseWork reports the parts with which each hand-over goes wrong. A workload that is scaled
+// to 0, or runs without podlease for now, may return to its standbys.
+func (w Workload) partsThatLoseWork(Cluster) (out []podplan.Finding) {
+	rests := w.Exec && (w.Replicas == 0 || !w.WantsSidecar())
+	if !w.StandsBy() && !rests {
+		return nil
+	}
+	for _, p := range w.Parts(nil) {
+		if p.remedy != "" {
+			out = append(out, about(p.Name, rests, found(orAccept(p.remedy, p.Name), "%s: %s", p.Name, p.Effect))...)
+		}
+	}
+	return out
+}
+
+// partsInStandby reports the other parts of a workload that has standbys.
 func (w Workload) partsInStandby(c Cluster) (out []podplan.Finding) {
 	if !w.StandsBy() {
 		return nil
 	}
 	for _, p := range w.Parts(within(w.Namespace, c.Claims)) {
-		out = append(out, podplan.Found(podplan.PartInStandby, "if that does harm, use one replica without a rolling update",
-			"%s: %s", p.Name, p.Effect)...)
+		if p.remedy == "" {
+			out = append(out, about(p.Name, false, found("if that does harm, use one replica without a rolling update",
+				"%s: %s", p.Name, p.Effect))...)
+		}
 	}
 	return out
-}
-
-// proxies are the names of well-known containers that only pass on connections, or prepare that.
-var proxies = []string{
-	"istio-proxy", "istio-init", "istio-validation", "linkerd-proxy", "linkerd-init", "kube-rbac-proxy",
 }
 
 func (w Workload) containerParts(c corev1.Container) (parts []Part) {
 	name := "container/" + c.Name
 	isInit := podview.Named(w.Pod.Spec.InitContainers, c.Name) != nil
 	switch {
-	case slices.Contains(proxies, c.Name) && c.Name != w.AppName():
+	case podplan.IsProxy(c.Name) && c.Name != w.AppName():
 		return nil
 	case isInit && !podview.IsNativeSidecar(&c):
 		return part(name, ActsBeside, "each new Pod runs this init container while the active app works, "+
@@ -100,14 +124,19 @@ func (w Workload) containerParts(c corev1.Container) (parts []Part) {
 		return nil
 	}
 	if acts(c.Lifecycle.PostStart) {
-		parts = part("hook/postStart", ActsBeside, "each new standby runs this hook while the active app works")
+		parts = losesWork("move its step into the command", part("hook/postStart", ActsBeside,
+			"each new standby runs this hook while the active app works, and the app later starts without it"))
 	}
 	if acts(c.Lifecycle.PreStop) {
-		parts = append(parts, part("hook/preStop", ActsBeside, "a rollout or a cordon stops the app without this hook "+
-			"(to send a signal, set %s), and a deleted standby runs it beside the active app", annotations.StopSignal)...)
+		parts = append(parts, losesWork("replace it by "+annotations.StopSignal+", or move its step into the command",
+			part("hook/preStop", ActsBeside,
+				"a rollout or a cordon stops the app without this hook, and a deleted standby runs it beside the active app"))...)
 	}
 	return parts
 }
+
+// onlySleeps matches the words of a command that sleeps, with or without a shell.
+var onlySleeps = regexp.MustCompile(`^(\S*sh -\w*c )?(exec )?(\S*/)?sleep "?\$?\{?[\w.]+\}?"?;?$`)
 
 // acts reports whether a hook exists, and does more than sleep.
 func acts(hook *corev1.LifecycleHandler) bool {
@@ -115,10 +144,7 @@ func acts(hook *corev1.LifecycleHandler) bool {
 		return hook != nil && hook.Sleep == nil
 	}
 	words := strings.Fields(strings.Join(hook.Exec.Command, " "))
-	if len(words) > 2 && words[1] == "-c" {
-		words = words[2:]
-	}
-	return len(words) != 2 || path.Base(words[0]) != "sleep"
+	return !onlySleeps.MatchString(strings.Join(words, " "))
 }
 
 // machineParts finds what a container takes from its machine.
@@ -129,7 +155,7 @@ func (w Workload) machineParts(c corev1.Container) (parts []Part) {
 			parts = append(parts, device(string(name))...)
 		}
 	}
-	if s := c.SecurityContext; s != nil && s.Privileged != nil && *s.Privileged && !slices.Contains(proxies, c.Name) {
+	if s := c.SecurityContext; s != nil && s.Privileged != nil && *s.Privileged && !podplan.IsProxy(c.Name) {
 		parts = append(parts, hostAccess()...)
 	}
 	for _, port := range c.Ports {

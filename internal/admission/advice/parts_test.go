@@ -65,13 +65,3 @@ func TestApplyWarnsAboutAPartOnlyIfAPodCanStandBy(t *testing.T) {
 		}
 	}
 }
-
-func TestApplySaysThatAHandOverSkipsThePreStopHook(t *testing.T) {
-	d := deployment(2, nil, "mode", "worker")
-	quit := &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: []string{"nginx", "-s", "quit"}}}
-	d.Spec.Template.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: quit}
-	hints := strings.Join(check(t, d).Hints, "\n")
-	if !strings.Contains(hints, "without this hook") || !strings.Contains(hints, "podlease.io/stop-signal") {
-		t.Errorf("hints %q, want the skipped hook and its cure", hints)
-	}
-}

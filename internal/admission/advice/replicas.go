@@ -18,8 +18,7 @@ type Write struct {
 	Stored Workload
 	// Written is the workload as its user has sent it.
 	Written Workload
-	// Pods are the unfinished Pods that the workload's selector matches. Only their metadata counts, and
-	// only if the count grows.
+	// Pods are the unfinished Pods that the workload's selector matches. Only their metadata counts.
 	Pods []corev1.Pod
 }
 
@@ -83,19 +82,6 @@ func (u Write) whyNoStandby() string {
 // Grows reports whether a count is above that of the stored workload. Only then a decision needs Pods.
 func (u Write) Grows(replicas int32) bool { return replicas > max(u.Stored.Replicas, 1) }
 
-// oldPodsScaled finds a count that grows before all Pods obey the lease.
-func (w Workload) oldPodsScaled(c Cluster) []podplan.Finding {
-	u := c.Write
-	oldTemplate := u.Stored.Replicas > 0 && w.guardsMoreThan(u.Stored.WantsSidecar(), u.Stored.Exec)
-	mayAddOldPod := u.Grows(w.Replicas) && (oldTemplate || u.hasOldPod())
-	if !mayAddOldPod {
-		return nil
-	}
-	return found("add the mode first, and more replicas in a second apply, when the rollout has finished",
-		"replicas grows to %d while old Pods obey no lease, so Kubernetes may add an old Pod, and the app runs twice",
-		w.Replicas)
-}
-
 // firstStandby warns once about autoscalers, because the webhook sees none.
 func (w Workload) firstStandby(c Cluster) []podplan.Finding {
 	if c.Write.Written.Standbys() == 0 || c.Write.Stored.Standbys() > 0 {
@@ -136,7 +122,7 @@ func (w Workload) rolledOut() bool {
 }
 
 // removed finds an update that takes podlease out while two apps could then run, as kubectl rollout
-// undo can. It is no refusal, because people undo in emergencies. With the mode ask, all apps run anyway.
+// undo can. The policy podlease-removal refuses the worst of these before. With ask, all apps run anyway.
 func (w Workload) removed(c Cluster) []podplan.Finding {
 	stored := c.Write.Stored
 	removesGuard := stored.WantsSidecar() && stored.guardsMoreThan(w.WantsSidecar(), w.Exec)

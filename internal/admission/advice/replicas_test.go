@@ -135,7 +135,6 @@ const (
 	secondApply   = "add the mode first, and podlease.io/standbys in a second apply"
 	unfinished    = "the last rollout has not finished"
 	oldPod        = "a Pod runs its app without podlease"
-	oldPodsScaled = "more replicas in a second apply"
 )
 
 var standbyStories = map[string]func(*life){
@@ -212,7 +211,7 @@ var standbyStories = map[string]func(*life){
 		l.runs(worker, 1)
 		guarded := l.addPod("orders")
 		guarded.Labels = map[string]string{annotations.Injected: annotations.True}
-		guarded.Annotations = map[string]string{annotations.OnLoss: annotations.OnLossExec}
+		guarded.Annotations = map[string]string{annotations.Mode: "worker", annotations.OnLoss: annotations.OnLossExec}
 		l.addPod("orders").DeletionTimestamp = new(metav1.Now())
 		l.addPod("orders-cache")
 		l.addPod("debug").OwnerReferences = nil
@@ -282,27 +281,6 @@ var standbyStories = map[string]func(*life){
 		l.expect(l.missingStandby(), "replicas is 1")
 		l.runs(oneStandby, 0)
 		l.expect(l.missingStandby())
-	},
-	"the mode and a second replica in one apply get a warning": func(l *life) {
-		for _, before := range []string{plain, "mode ask"} {
-			l.runs(before, 1)
-			l.write(worker, 2, 2, oldPodsScaled)
-		}
-	},
-	"so does a second replica while an old Pod runs": func(l *life) {
-		l.runs(worker, 1)
-		l.addPod("orders")
-		l.write(worker, 2, 2, oldPodsScaled)
-	},
-	"other changes of the count get none": func(l *life) {
-		l.write(worker, 2, 2)
-		for _, c := range []struct {
-			before   string
-			replicas int32
-		}{{worker, 1}, {plain, 0}, {plain, 2}, {plain, 3}} {
-			l.runs(c.before, c.replicas)
-			l.write(worker, 2, 2)
-		}
 	},
 }
 

@@ -2,14 +2,17 @@ package advice
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -17,8 +20,9 @@ import (
 // often waits for a sign of the command, which a Pod that skips the run never gives.
 func (w Workload) helpersOfRun(Cluster) []podplan.Finding {
 	var helpers []string
+	accepted := podsettings.Accepted(w.Pod.Annotations)
 	for _, c := range w.Pod.Spec.Containers {
-		if c.Name != w.AppName() && !podview.IsAdded(c) {
+		if c.Name != w.AppName() && !podview.IsAdded(c) && !slices.Contains(accepted, "container/"+c.Name) {
 			helpers = append(helpers, c.Name)
 		}
 	}
@@ -48,15 +52,78 @@ func (w Workload) runHints(Cluster) []podplan.Finding {
 		"with %s, an evicted run is lost if its command exits with code 0", setting)
 }
 
-// sharedRuns says what a chosen lock means for scheduled runs. No check can know whether the other
-// CronJobs of that lock do the same work.
+// sharesRuns reports whether the workload is a CronJob that skips a run which another one has done.
+func (w Workload) sharesRuns() bool {
+	return w.CronJob != nil && w.App != nil && w.Pod.Annotations[annotations.RunID] != ""
+}
+
+// sharedRuns says what a chosen lock means for scheduled runs. No check sees the CronJobs of other clusters.
 func (w Workload) sharedRuns(Cluster) []podplan.Finding {
-	if w.CronJob == nil || w.Pod.Annotations[annotations.RunID] == "" || w.Lock() == w.ID() {
+	if !w.sharesRuns() || w.Lock() == w.ID() {
 		return nil
 	}
 	return found(
 		fmt.Sprintf("keep that for copies of one job, but give different jobs the mode %q", annotations.ModeWorker),
 		"if CronJobs of lock %s start at the same time, one does its work, and the others skip theirs and succeed", w.Lock())
+}
+
+// otherJobsOfLock finds the CronJobs whose runs this one would take for its own. An explicit run ID
+// says that they are copies. The user may not be allowed to read them, so it quotes nothing.
+func (w Workload) otherJobsOfLock(c Cluster) (out []podplan.Finding) {
+	if !w.sharesRuns() {
+		return nil
+	}
+	for _, other := range w.ofSameLock(c) {
+		if !other.sharesRuns() || other.ID() == w.ID() {
+			continue
+		}
+		difference := w.differenceTo(other)
+		isCopy := difference == "" || w.Template.Annotations[annotations.RunID] != ""
+		out = append(out, about(other.ID()+" of "+w.Lock(), isCopy, found(
+			fmt.Sprintf("for different jobs, use the mode %q; for copies of one job, add %s: %s to each",
+				annotations.ModeWorker, annotations.RunID, annotations.RunIDSchedule),
+			"CronJob %s has the same lock and %s, so one of them would skip its work and succeed",
+			other.ID(), difference))...)
+	}
+	return out
+}
+
+// differenceTo names a sign that another app does other work, or returns an empty string.
+func (w Workload) differenceTo(other Workload) string {
+	a, b := w.App, other.App
+	switch {
+	case !slices.Equal(a.Args, b.Args):
+		return "other arguments"
+	case !slices.Equal(w.command(), other.command()):
+		return "another command"
+	case variablesOf(a) != variablesOf(b):
+		return "other variables"
+	case repositoryOf(a.Image) != repositoryOf(b.Image):
+		return "another image"
+	}
+	return ""
+}
+
+func variablesOf(c *corev1.Container) string {
+	byName := func(a, b corev1.EnvVar) int { return strings.Compare(a.Name, b.Name) }
+	return keyOf(slices.SortedStableFunc(slices.Values(c.Env), byName)...) + keyOf(c.EnvFrom...)
+}
+
+// repositoryOf returns an image without its tag and digest. A colon before a slash is a registry's port.
+func repositoryOf(image string) string {
+	image, _, _ = strings.Cut(image, "@")
+	registry, name := path.Split(image)
+	name, _, _ = strings.Cut(name, ":")
+	return registry + name
+}
+
+// initContainersOfCopies finds the init containers of a CronJob that may share its lock. Each CronJob
+// of the lock runs them.
+func (w Workload) initContainersOfCopies(c Cluster) []podplan.Finding {
+	if w.CronJob == nil || w.Template.Annotations[annotations.Lock] == "" {
+		return nil
+	}
+	return w.initContainersOfJob(c)
 }
 
 // initContainersOfJob finds the ordinary init containers, which Jobs often use for steps of their work.
@@ -65,10 +132,10 @@ func (w Workload) initContainersOfJob(Cluster) (out []podplan.Finding) {
 		return nil
 	}
 	for _, c := range w.Pod.Spec.InitContainers {
-		doesNoWork := podview.IsNativeSidecar(&c) || podview.IsAdded(c) || slices.Contains(proxies, c.Name)
-		if !doesNoWork {
-			out = append(out, found("if it does part of the work, move that into the command",
-				"init container %s runs without the lease, even in a Pod that waits or skips the run", c.Name)...)
+		doesNoWork := podview.IsNativeSidecar(&c) || podview.IsAdded(c) || podplan.IsProxy(c.Name)
+		if name := "container/" + c.Name; !doesNoWork {
+			out = append(out, about(name, false, found(orAccept("move its step into the command", name),
+				"init container %s runs without the lease, even in a Pod that waits or skips the run", c.Name))...)
 		}
 	}
 	return out

@@ -46,6 +46,9 @@ func TestAHelperBesideAScheduledRunMustBeANativeSidecar(t *testing.T) {
 	proxy := corev1.Container{Name: "proxy"}
 	expectFinding(t, cron("cron", proxy), recent, "never ends if container proxy waits", "native sidecar")
 	expectFinding(t, cron("worker", proxy), recent)
+	accepted := cron("cron", proxy)
+	accepted.Spec.JobTemplate.Spec.Template.Annotations["podlease.io/accept"] = "container/proxy"
+	expectFinding(t, accepted, recent)
 	proxy.RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
 	expectFinding(t, cron("cron", proxy), recent)
 }

@@ -117,7 +117,7 @@ func TestWorkloadWarnings(t *testing.T) {
 	for want, object := range map[string]any{
 		"put it under spec.template.metadata.annotations": misplaced,
 		"spec.selector uses podlease.io/role":             selector,
-		"did you mean podlease.io/lock?":                  deployment(1, nil, "lokc", "shop/x"),
+		"did you mean podlease.io/quorum?":                deployment(1, nil, "qourum", "own"),
 	} {
 		r := check(t, object)
 		if r.Refusal != nil || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], want) {

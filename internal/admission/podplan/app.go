@@ -21,6 +21,13 @@ var injectedContainers = []string{
 	"istio-proxy", "linkerd-proxy", "daprd", "kuma-sidecar", "consul-dataplane", "envoy-sidecar", "vault-agent",
 }
 
+// IsProxy reports whether a well-known container of this name only passes on connections, or prepares that.
+func IsProxy(name string) bool {
+	return slices.Contains([]string{
+		"istio-proxy", "istio-init", "istio-validation", "linkerd-proxy", "linkerd-init", "kube-rbac-proxy",
+	}, name)
+}
+
 func (p *Plan) checkApp() {
 	if name := p.Set.AppContainer; name != "" && podview.Named(p.Pod.Spec.Containers, name) == nil {
 		p.Errors = append(p.Errors,
@@ -39,7 +46,7 @@ func (o Outline) Guess() []Finding {
 	if !checksOrStopsApp {
 		return nil
 	}
-	choices := withoutSidecars(sentOf(o.Pod).containers)
+	choices := possibleApps(sentOf(o.Pod).containers)
 	return Found(GuessedApp, "set "+annotations.AppContainer+" to one of "+strings.Join(choices, ", "),
 		"podlease guesses that the first container, %q, is the app, and checks and stops no other one", o.App.Name)
 }
@@ -58,7 +65,7 @@ func appOf(pod *corev1.Pod) (app *corev1.Container, guessed bool) {
 	// every Pod. Istio makes the first container kubectl's default, even such a one or a well-known
 	// sidecar. Only the creator may prefer a sidecar to another container, as for a gateway.
 	sent := sentOf(pod)
-	choices := withoutSidecars(sent.containers)
+	choices := possibleApps(sent.containers)
 	mayBeDefault := sent.containers
 	if sent.lacksDefault && len(choices) > 0 {
 		mayBeDefault = choices
@@ -130,6 +137,15 @@ func managedFieldsOf(entry metav1.ManagedFieldsEntry) (fields managedFields) {
 // OwnContainers returns the names of the containers that may be the app, or may need it. They include
 // each injected container that is no well-known sidecar.
 func OwnContainers(pod *corev1.Pod) []string { return withoutSidecars(containerNames(pod)) }
+
+// possibleApps counts a proxy only if the Pod has no other container of its own.
+func possibleApps(names []string) []string {
+	own := withoutSidecars(names)
+	if others := slices.DeleteFunc(slices.Clone(own), IsProxy); len(others) > 0 {
+		return others
+	}
+	return own
+}
 
 func withoutSidecars(names []string) []string {
 	isSidecar := func(name string) bool { return slices.Contains(injectedContainers, name) }

@@ -7,6 +7,12 @@ type Finding struct {
 	Kind FindingKind
 	// Remedy is empty if Problem includes it.
 	Problem, Remedy string
+	// Subject tells apart the findings of a kind in all revisions of a workload. For a part, it is the
+	// name in podlease.io/accept.
+	Subject string
+	// Settled means that the workload has the subject, but not the problem. Users do not see such a
+	// finding. It only shows that a later write does not bring the subject.
+	Settled bool
 }
 
 // FindingKind names the check that made a finding.

@@ -50,8 +50,8 @@ type Wish struct {
 	Mode, Container string
 	// Command and StopSignal are values of the annotations with these names.
 	Command, StopSignal string
-	// Accept has the names of the parts that may exist in each standby, and of the other workloads
-	// of a chart that may have the same annotations.
+	// Accept has names for podlease.io/accept, and those of the other workloads of a chart that may
+	// have the same annotations.
 	Accept       []string
 	FirstRollout Rollout
 	// Check makes it a blocker if the workload does not use podlease correctly.
@@ -135,6 +135,7 @@ func Decide(facts Facts, wish Wish) Plan {
 	}
 
 	p.chooseCommand()
+	p.recordAccepted()
 	p.Patch = p.annotationPatch()
 	if p.usesPodlease() {
 		p.planForAdopted()
@@ -173,11 +174,11 @@ func (p *planner) planForAdopted() {
 	case len(p.Annotations) == 0:
 	case p.Helm != nil:
 		p.saveValues()
-		p.step("Upgrade.", p.upgrade())
+		p.step("Upgrade.", append([]string{p.upgrade()}, p.awaitUpdate()...)...)
 	default:
-		p.step("Add the annotations.", p.merge(p.workload(), p.Patch))
+		p.step("Add the annotations.", append([]string{p.merge(p.workload(), p.Patch)}, p.awaitUpdate()...)...)
 	}
-	if len(p.acceptedParts()) > 0 {
+	if len(p.acceptedParts()) > 0 && p.hasStandbys() {
 		p.addStandbyLater()
 	}
 }
@@ -276,6 +277,9 @@ func (p *planner) afterSteps() (advice.Workload, advice.Cluster) {
 // runWebhookChecks runs the webhook's checks on the result of the steps.
 func (p *planner) runWebhookChecks() {
 	w, cluster := p.afterSteps()
+	p.checkAccepted(w, cluster)
+	cluster.Write.Written = w
+	cluster.Write.Stored, _ = advice.AsWorkload(withNamespace(p.Workload, w.Namespace))
 	result := advice.CheckOffline(w, cluster, advice.Adopt)
 
 	refused := false
@@ -284,7 +288,9 @@ func (p *planner) runWebhookChecks() {
 		switch {
 		case p.omits(f):
 		case f.Severity == advice.Refusal:
-			p.block("the webhook would refuse the workload: %v", f)
+			p.block("the webhook would refuse the workload: %v%s", f, orFlag(f))
+		case f.Severity == advice.Ambiguity: // the webhook refuses it in a new cluster
+			p.warnOrBlock("%v%s", f, orFlag(f))
 		case f.Kind == podplan.NoProgram: // the steps would end the old app, and start none
 			p.block("%v", f)
 		default:

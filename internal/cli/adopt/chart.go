@@ -42,7 +42,7 @@ func (p *planner) planChart() {
 // annotations. A workload with several Pods of which only one is Ready also needs a strategy,
 // because the webhook refuses a rollout that could never end.
 func (p *planner) saveValues() {
-	values := Tree{AnnotationsValue: maps.Clone(p.Annotations)}
+	values := Tree{AnnotationsValue: p.allAnnotations()}
 	p.assume(p.workload(), p.Patch)
 	if p.today.Several() && p.needsUnreadyLimit() {
 		values["strategy"] = p.strategy(p.today.Replicas)
@@ -53,6 +53,17 @@ func (p *planner) saveValues() {
 		Helm:   "The chart may nest this key, or have another one: see helm show values.",
 		Values: values, Commands: []string{p.renderCheck()},
 	})
+}
+
+// allAnnotations returns the annotations for a step's values. They include those of an earlier step or
+// run, because Helm reads only the last of two blocks with the same key.
+func (p *planner) allAnnotations() map[string]string {
+	all := map[string]string{}
+	if p.usesPodlease() {
+		all = p.ownAnnotations()
+	}
+	maps.Copy(all, p.Annotations)
+	return all
 }
 
 // needsUnreadyLimit reports whether the strategy must allow standbys that are not Ready.
@@ -116,13 +127,12 @@ func (p *planner) addStandbyToChart() {
 }
 
 // standbyStep returns the step that adds a standby. It is a separate upgrade, because the webhook
-// adds no Pod while the old Pods run their app without a lease. The step repeats all annotations,
-// because Helm reads only the last of two blocks with the same key.
+// adds no Pod while the old Pods run their app without a lease.
 func (p *planner) standbyStep(text string) Step {
 	added := Tree{annotations.Standbys: "1"}
 	p.assume(p.workload(), nest("spec.template.metadata.annotations", added))
 	p.assume(p.workload(), nest("spec", Tree{"replicas": 2}))
-	all := maps.Clone(p.Annotations)
+	all := p.allAnnotations()
 	all[annotations.Standbys] = "1"
 	commands := []string{p.upgrade(), p.awaitUpdated(2)}
 	if p.standbyIsOptional { // the chart may have ignored a value that the standby needs

@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -44,8 +43,7 @@ func (p *planner) twins() []advice.Workload {
 	if p.Helm == nil || !p.FromFiles {
 		return nil
 	}
-	own := maps.Clone(p.today.Template.Annotations)
-	maps.DeleteFunc(own, func(key, _ string) bool { return !strings.HasPrefix(key, annotations.Prefix) })
+	own := p.ownAnnotations()
 	return slices.DeleteFunc(p.otherUsers(), func(other advice.Workload) bool {
 		for key, value := range own {
 			if other.Template.Annotations[key] != value {
@@ -56,20 +54,23 @@ func (p *planner) twins() []advice.Workload {
 	})
 }
 
+// ownAnnotations returns the annotations of podlease that the Pod template has today.
+func (p *planner) ownAnnotations() map[string]string {
+	own := map[string]string{}
+	for key, value := range p.today.Template.Annotations {
+		if strings.HasPrefix(key, annotations.Prefix) {
+			own[key] = value
+		}
+	}
+	return own
+}
+
 func (p *planner) checkTwins() {
 	for _, twin := range p.twins() {
 		p.warnOrBlock("%s %s has the same annotations, so podlease would also let only one of its Pods work: find a value "+
 			"that the chart gives only to %s %s, or give --accept=%s if you want that",
 			twin.Kind, twin.Name, p.Kind, p.Name, twin.Target())
 	}
-}
-
-// acceptedParts returns the names in Wish.Accept that are not those of workloads.
-func (p *planner) acceptedParts() []string {
-	return slices.DeleteFunc(slices.Clone(p.wish.Accept), func(name string) bool {
-		kind, _, _ := strings.Cut(name, "/")
-		return slices.Contains([]string{"deployment", "statefulset", "daemonset", "cronjob", "job"}, kind)
-	})
 }
 
 // copiesCommand reports whether podlease.io/command stands for the entrypoint of the image.

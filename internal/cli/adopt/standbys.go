@@ -2,12 +2,12 @@ package adopt
 
 import (
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // Part is a [advice.Part] that keeps the steps from adding a replica, unless the user accepts it.
@@ -54,22 +54,6 @@ func (p *planner) weighParts() {
 		}
 	}
 
-	var acceptable []string
-	for _, part := range p.parts {
-		if isAcceptable(part) {
-			acceptable = append(acceptable, part.Name)
-		}
-	}
-	remedy := "remove --accept"
-	if len(acceptable) > 0 {
-		remedy = "want " + strings.Join(acceptable, " or ")
-	}
-	for _, name := range p.acceptedParts() {
-		if !slices.Contains(acceptable, name) {
-			p.block("--accept %q is no part that you can accept: %s", name, remedy)
-		}
-	}
-
 	if p.today.DaemonSet != nil && p.wish.Mode == "" && slices.ContainsFunc(p.parts, hasHarm(advice.OfTheMachine)) {
 		p.block("each Pod of this DaemonSet seems to work for its own machine, and podlease would stop all but one: "+
 			"if one Pod can do the work of all, give --mode %s", p.Mode)
@@ -100,7 +84,8 @@ func isAcceptable(part advice.Part) bool {
 }
 
 func (p *planner) accepts(part advice.Part) bool {
-	return isAcceptable(part) && slices.Contains(p.wish.Accept, part.Name)
+	accepted := slices.Concat(p.wish.Accept, podsettings.Accepted(p.today.Template.Annotations))
+	return isAcceptable(part) && slices.Contains(accepted, part.Name)
 }
 
 // mayNotStart reports whether a new Pod may have to wait for an old one's volume or port.

@@ -318,3 +318,11 @@ func (p *planner) strategy(replicas int32) Tree {
 	}
 	return Tree{"type": "RollingUpdate", "rollingUpdate": limits}
 }
+
+// awaitUpdate waits for the rollout of a workload that has podlease, if kubectl can tell its end.
+func (p *planner) awaitUpdate() []string {
+	if p.today.Batch() || (p.gated() && p.today.Several()) || p.today.RolloutBlocker() != "" {
+		return nil
+	}
+	return []string{p.awaitRollout()}
+}

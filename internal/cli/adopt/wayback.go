@@ -37,6 +37,9 @@ func (p *planner) planWayBack() {
 		back(restore, p.undo()...)
 	default:
 		stop, start := p.stopAndStart(p.today.Replicas)
+		if p.today.DaemonSet != nil { // otherwise the API server refuses to remove its mode
+			overlay(stop, injectPatch(annotations.False))
+		}
 		stops := []string{p.patch(p.workload(), stop), p.awaitPods("--for=delete")}
 		starts := []string{p.patch(p.workload(), start)}
 		if p.today.DeletesClaims() {
@@ -78,11 +81,23 @@ func (p *planner) undo() []string {
 		overlay(patch, nest("spec.strategy", p.strategyOfToday()))
 	}
 
+	if p.today.DaemonSet != nil && p.stopsStandbys() {
+		var today any
+		if value, set := p.today.Template.Annotations[annotations.Inject]; set {
+			today = value
+		}
+		overlay(patch, injectPatch(today))
+	}
+
 	commands := []string{p.patch(p.workload(), patch)}
 	for _, s := range p.roleServices() {
 		commands = append(commands, p.patch(serviceTarget(s), nest("spec.selector", Tree{annotations.Role: nil})))
 	}
 	return commands
+}
+
+func injectPatch(value any) Tree {
+	return nest("spec.template.metadata.annotations", Tree{annotations.Inject: value})
 }
 
 // reversePatch returns a merge patch that restores each value and each list that has changed.
@@ -126,7 +141,11 @@ func nullsFor(branch map[string]any) map[string]any {
 func overlay(patch map[string]any, tree Tree) {
 	for key, value := range tree {
 		branch, isBranch := value.(Tree)
-		if below, exists := patch[key].(map[string]any); exists && isBranch {
+		below, exists := patch[key].(map[string]any)
+		if own, isTree := patch[key].(Tree); isTree {
+			below, exists = own, true
+		}
+		if exists && isBranch {
 			overlay(below, branch)
 		} else {
 			patch[key] = value

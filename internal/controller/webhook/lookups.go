@@ -2,21 +2,27 @@ package webhook
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/controller/paging"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 )
 
-// Limits of the look-ups beside a workload. They only improve warnings, so they must cost little.
+// Limits of the look-ups beside a workload. Each apply pays for them, so they must cost little.
 const (
 	lookUpBudget = 2 * time.Second
 	mostServices = 500
+	mostCronJobs = 50 // of one lock
 	mostClaims   = 8
 	mostLookUps  = 4 // at once
 )
@@ -52,15 +58,57 @@ func (w *Workloads) services(ctx context.Context, workload advice.Workload) (out
 	return out
 }
 
-// pods returns the Pods of a workload whose count grows, or nil if it cannot read them.
+// pods returns the Pods of a workload that needs them, or nil if it cannot read them.
 func (w *Workloads) pods(ctx context.Context, write advice.Write) (out []corev1.Pod) {
-	if !write.Grows(write.Written.Replicas) {
+	if !write.NeedsPods() {
 		return nil
 	}
 	w.lookUp(ctx, func(ctx context.Context) {
 		var err error
 		if out, err = podsOf(ctx, w.Live, write.Written); err != nil {
 			w.Log.Error(err, "pods of a workload not checked", "namespace", write.Written.Namespace)
+		}
+	})
+	return out
+}
+
+// rivals returns the workloads that may have a workload's lock by mistake: those of its name, and for a
+// CronJob the others that may name its lock. It omits what it cannot read.
+func (w *Workloads) rivals(ctx context.Context, workload advice.Workload) (out []advice.Workload) {
+	if !workload.WantsSidecar() || workload.Namespace == "" {
+		return nil
+	}
+	add := func(object client.Object) {
+		other, _ := advice.AsWorkload(object)
+		out = append(out, other)
+	}
+	w.lookUp(ctx, func(ctx context.Context) {
+		var err error
+		if workload.CronJob != nil {
+			scope := workload.Namespace
+			if strings.HasPrefix(workload.Lock(), annotations.SharedLocks) {
+				scope = metav1.NamespaceAll
+			}
+			err = paging.Each(ctx, w.Live, &batchv1.CronJobList{}, func(cron *batchv1.CronJob) error {
+				if other, _ := advice.AsWorkload(cron); other.Lock() == workload.Lock() && len(out) < mostCronJobs {
+					add(cron.DeepCopy()) // the item would keep its page in memory
+				}
+				return nil
+			}, client.InNamespace(scope))
+		}
+		for _, kind := range []string{"Deployment", "StatefulSet", "DaemonSet", "CronJob", "Job"} {
+			if kind == workload.Kind || !workload.HasDefaultLock() {
+				continue
+			}
+			other := newWorkload(kind)
+			failure := w.Live.Get(ctx, client.ObjectKey{Namespace: workload.Namespace, Name: workload.Name}, other)
+			if failure == nil {
+				add(other)
+			}
+			err = errors.Join(err, client.IgnoreNotFound(failure))
+		}
+		if err != nil {
+			w.Log.Error(err, "other workloads of a lock not checked", "namespace", workload.Namespace)
 		}
 	})
 	return out

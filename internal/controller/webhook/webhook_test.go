@@ -321,8 +321,6 @@ func TestRefusedUpdateGetsNoWarningAboutItsEffects(t *testing.T) {
 			scaled(2, "inject", "true", "readiness", "active"), scaled(2, "inject", "true"), "removes podlease"},
 		"a new lock, with a wrong TTL": {worker, scaled(2, "mode", "worker", "lock", "shop/new", "ttl", "soon"),
 			scaled(2, "mode", "worker", "lock", "shop/new"), "the lock changes"},
-		"more replicas, with a wrong TTL": {scaled(1), scaled(2, "mode", "worker", "ttl", "soon"),
-			worker, "replicas grows"},
 	} {
 		for update, allowed := range map[*appsv1.Deployment]bool{c.refused: false, c.accepted: true} {
 			got := review(t, "Deployment", update, c.stored)

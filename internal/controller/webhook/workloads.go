@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -22,17 +23,20 @@ import (
 )
 
 // Workloads checks Deployments and other workloads. It refuses a workload if the API server would
-// refuse its Pods, so that the user who applies it sees the error.
+// refuse its Pods, so that the user who applies it sees the error, or if its work could be doubled or lost.
 type Workloads struct {
 	Settings  injection.Settings
 	Quorums   Quorums
 	Conflicts Conflicts
-	// Live reads the Services, claims and Pods beside a workload.
+	// Live reads the Services, claims, Pods and other workloads beside a workload.
 	Live client.Reader
 	Log  logr.Logger
 
 	lookUps atomic.Int32
 }
+
+// mostRefusals bounds the causes in one answer.
+const mostRefusals = 10
 
 var _ admission.Handler = (*Workloads)(nil)
 
@@ -51,9 +55,14 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	}
 
 	write.Pods = w.pods(ctx, write)
-	now := w.review(ctx, write)
+	beside := advice.Cluster{
+		Write: write, Workloads: w.rivals(ctx, write.Written), LockPods: w.lockPods(ctx, write.Written),
+		Services: w.services(ctx, write.Written), Claims: w.claims(ctx, write.Written),
+	}
+	now := w.review(ctx, write.Written, beside)
 	stored := sync.OnceValue(func() []advice.Finding {
-		return w.review(ctx, advice.Write{Written: write.Stored}).Findings
+		beside.Write = advice.Write{}
+		return w.review(ctx, write.Stored, beside).Findings
 	})
 	isNew := func(f advice.Finding) bool {
 		return req.Operation != admissionv1.Update || !slices.Contains(stored(), f)
@@ -62,18 +71,22 @@ func (w *Workloads) Handle(ctx context.Context, req admission.Request) admission
 	refuses := func(f advice.Finding) bool { return f.Severity == advice.Refusal && isNew(f) }
 	refused := slices.ContainsFunc(now.Findings, refuses)
 
-	response := admission.Allowed("")
-	var warnings []string
+	var refusals, warnings []string
 	for _, f := range now.Findings {
 		switch {
 		case refuses(f):
-			w.Log.Info("workload refused", "kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name,
-				"reason", f.String())
-			response = admission.Denied(f.String())
+			refusals = append(refusals, f.String())
 		case refused && f.Audience&advice.RefusedApply == 0:
 		case f.Audience&advice.Apply != 0 || isNew(f):
 			warnings = append(warnings, f.String())
 		}
+	}
+
+	response := admission.Allowed("")
+	if refused {
+		w.Log.Info("workload refused", "kind", req.Kind.Kind, "namespace", req.Namespace, "name", req.Name,
+			"reason", refusals[0])
+		response = admission.Denied(strings.Join(refusals[:min(len(refusals), mostRefusals)], "\n"))
 	}
 	return response.WithWarnings(append(warnings, w.conflict(ctx, now.Pod)...)...)
 }
@@ -94,15 +107,10 @@ func (w *Workloads) conflict(ctx context.Context, trial *corev1.Pod) []string {
 	return []string{"podlease refuses new Pods for now: " + refusal}
 }
 
-func (w *Workloads) review(ctx context.Context, write advice.Write) advice.Result {
-	workload := write.Written
+func (w *Workloads) review(ctx context.Context, workload advice.Workload, beside advice.Cluster) advice.Result {
 	settings, err := withAccess(ctx, w.Quorums, w.Settings, workload.Namespace, workload.Template.Annotations)
 	if err != nil { // accept the workload, because the webhook for Pods checks the quorum again
 		w.Log.Error(err, "quorum of a workload not checked", "namespace", workload.Namespace, "name", workload.Name)
-	}
-	beside := advice.Cluster{
-		Write: write, LockPods: w.lockPods(ctx, workload),
-		Services: w.services(ctx, workload), Claims: w.claims(ctx, workload),
 	}
 	return advice.Check(workload, settings, beside, advice.Apply|advice.FirstApply)
 }

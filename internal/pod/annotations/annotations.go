@@ -11,6 +11,7 @@ const (
 	Mode          = Prefix + "mode"
 	Inject        = Prefix + "inject"
 	Standbys      = Prefix + "standbys"
+	Accept        = Prefix + "accept"
 	Lock          = Prefix + "lock"
 	Quorum        = Prefix + "quorum"
 	TTL           = Prefix + "ttl"

@@ -44,6 +44,31 @@ Set 'podlease.io/lock' if the owner gets a new name with each revision or run, a
 DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each other. The webhook and
 'podlease doctor' warn if the name may change.
 
+### Refused writes
+
+podlease refuses a write of a workload if work could be doubled or lost.
+
+| the write | add or change |
+| --- | --- |
+| removes the sidecar from a 'worker' or 'server', and leaves several Pods | scale to 1 first, or set 'inject: "false"' |
+| has the mode, the lock or 'app-container' in the wrong place, or misspells its key | the right key, on the Pod template |
+| leaves open which container gets 'podlease exec' | 'app-container' |
+| gives a CronJob the lock of one with another command, arguments, variables or image | the mode 'worker', or 'run-id: schedule' on each true copy |
+| gives workloads of two kinds one default lock | 'lock': the present name for a replacement, otherwise a new one |
+| has standbys and 'volumeClaimTemplates' | a shared claim, or 'accept: volume/NAME' |
+| has standbys, even if only in a rollout, and a hook of the app that does more than sleep | 'stop-signal' or the command instead, or 'accept: hook/preStop' or 'hook/postStart' |
+| is a CronJob with 'lock' and an ordinary init container | that step in the command, or 'accept: container/NAME' |
+| forwards a port of a Service with 'externalTrafficPolicy: Local' | [readiness gating](../recipes.md#a-readiness-gated-singleton), or 'accept: service/NAME' |
+| raises 'replicas' while Kubernetes would add a Pod without podlease | the mode first, and the replicas after its rollout |
+| has readiness gating, and new Pods that wait for old ones | the gating in a second apply, or 'Recreate' |
+
+- Only the write that brings the cause is refused. A stored workload gets a warning, also from
+  'podlease doctor', and you can still update it, scale it and undo the remedy. The first standby
+  brings a hook or a volume anew.
+- A workload with a controlling owner, or with the label 'velero.io/restore-name', gets only the warning.
+- A policy of the API server enforces the first row. The webhook enforces the others, and is skipped
+  while the controller is down. Neither sees 'kubectl scale'.
+
 ### Pods that the webhook refuses
 
 | Pod | why | what works |

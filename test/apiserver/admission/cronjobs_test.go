@@ -69,15 +69,7 @@ var _ = Describe("The check of a CronJob", func() {
 		}
 		Expect(apply(ctx)).To(BeEmpty())
 		template.Spec.InitContainers[0].RestartPolicy = nil
-		Expect(apply(ctx)).To(MatchRegexp("dump runs without the lease.*move that into the command"))
-		Expect(apply(ctx)).To(BeEmpty())
-	})
-
-	It("warns if only the Job's template has the mode", func(ctx SpecContext) {
-		cron.Spec.JobTemplate.Annotations = template.Annotations
-		template.Annotations = nil
-		Expect(apply(ctx)).To(ContainSubstring("put it under spec.jobTemplate.spec.template.metadata.annotations"))
-		template.Annotations = cron.Spec.JobTemplate.Annotations
+		Expect(apply(ctx)).To(MatchRegexp("dump runs without the lease.*move its step into the command"))
 		Expect(apply(ctx)).To(BeEmpty())
 	})
 })

@@ -43,6 +43,7 @@ var _ = Describe("The check at apply", func() {
 
 	It("names a native sidecar as the cure for the helper of a scheduled run", func(ctx SpecContext) {
 		ns, template := namespace(ctx), templateWithMode("cron")
+		template.Annotations["podlease.io/app-container"] = template.Spec.Containers[0].Name
 		template.Spec.RestartPolicy = corev1.RestartPolicyNever
 		template.Spec.Containers = append(template.Spec.Containers, corev1.Container{Name: "proxy", Image: "proxy"})
 		cron := &batchv1.CronJob{ObjectMeta: in(ns, "report"), Spec: batchv1.CronJobSpec{Schedule: "@daily"}}

@@ -2,7 +2,6 @@ package admission_test
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 )
 
 var _ = Describe("An update that removes podlease", func() {
-	It("warns in kubectl rollout undo, with a command that leaves one app", func(ctx SpecContext) {
+	It("is refused in kubectl rollout undo, until one replica is left", func(ctx SpecContext) {
 		s := newSingleton(ctx, "Deployment")
 		for n, keys := range []string{"", withMode} {
 			Expect(s.write(1, keys)).To(BeEquivalentTo(1))
@@ -29,10 +28,10 @@ var _ = Describe("An update that removes podlease", func() {
 		}
 		s.scale(2)
 
-		printed := s.run("kubectl", "rollout", "undo", "deployment/orders")
-		Expect(printed).To(And(ContainSubstring("all 2 Pods work at once"), ContainSubstring("rolled back")))
-		s.run("kubectl", strings.Fields(regexp.MustCompile(`run kubectl (.*)`).FindStringSubmatch(printed)[1])...)
-		Expect(s.replicas()).To(BeEquivalentTo(1))
+		Expect(s.try("kubectl", "rollout", "undo", "deployment/orders")).Error().
+			To(MatchError(MatchRegexp(`podlease-removal.* scale to 1 first.* podlease.io/inject: "false"`)))
+		s.scale(1)
+		Expect(s.run("kubectl", "rollout", "undo", "deployment/orders")).To(ContainSubstring("rolled back"))
 	}, SpecTimeout(timeout))
 
 	It(`warns once in each apply that leaves inject: "false" with several replicas`, func(ctx SpecContext) {
@@ -44,6 +43,31 @@ var _ = Describe("An update that removes podlease", func() {
 			Expect(strings.Count(s.warnings.String(), "Pods work at once")).To(Equal(replicas-1), s.warnings.String())
 		}
 	}, SpecTimeout(timeout))
+
+	// The message names the policy, so the API server has refused the write before it called a webhook.
+	DescribeTable("is refused by a policy if each of several Pods would work",
+		func(ctx SpecContext, stored, written draft, refused bool) {
+			want := Succeed()
+			if refused {
+				want = MatchError(MatchRegexp(`Policy 'podlease-removal'.* set podlease.io/inject: "false"`))
+			}
+			Expect(among(ctx, stored).put(written)).To(want)
+		},
+		Entry("a worker", worker("StatefulSet"), orders("StatefulSet"), true),
+		Entry("a server", httpServer, orders("Deployment"), true),
+		Entry("a DaemonSet", worker("DaemonSet"), orders("DaemonSet"), true),
+		Entry("from one replica to two", worker("Deployment").spec("replicas: 1"), orders("Deployment"), true),
+		Entry("on-loss without the sidecar", worker("Deployment"), orders("Deployment").keys("on-loss: exec"), true),
+		Entry("a rollback to one replica", worker("Deployment"), orders("Deployment").spec("replicas: 1"), false),
+		Entry("the way back through 0", worker("Deployment").spec("replicas: 0"), orders("Deployment"), false),
+		Entry("after inject: false", worker("DaemonSet").keys("inject: 'false'"), orders("DaemonSet"), false),
+		Entry("inject: false as a label", worker("Deployment"),
+			orders("Deployment").template("{metadata: {labels: {podlease.io/inject: 'false'}}}"), false),
+		Entry("another mode", worker("Deployment"), orders("Deployment").keys("mode: ask"), false),
+		Entry("another on-loss", worker("Deployment"), worker("Deployment").keys("on-loss: none"), false),
+		Entry("a restore", worker("Deployment"), orders("Deployment").meta(restored), false),
+		Entry("an operator", worker("Deployment"), orders("Deployment").meta(controlled), false),
+	)
 
 	const recreate, parallel = "strategy.type=Recreate", "podManagementPolicy=Parallel"
 	DescribeTable("is accepted, and warns only if two apps could run",
@@ -65,12 +89,12 @@ var _ = Describe("An update that removes podlease", func() {
 			}
 			Expect(s.warnings.String()).To(warns)
 		},
-		Entry("two replicas", "Deployment", recreate, 2, withMode, "", "--replicas=1"),
+		Entry("no mode", "Deployment", recreate, 2, "inject true on-loss exec", "", "--replicas=1"),
 		Entry("only the sidecar stays", "StatefulSet", "", 2, withMode, "inject true", "--replicas=1"),
 		Entry("inject: false", "Deployment", "", 2, withMode, withMode+" inject false", "--replicas=1"),
 		Entry("a rolling update", "Deployment", "", 1, withMode, "", "--replicas=0"),
 		Entry("a Parallel standby", "StatefulSet", parallel, 1, withStandby, "", "--replicas=0"),
-		Entry("a DaemonSet", "DaemonSet", "", 0, withMode, "", "rollout undo daemonset/orders"),
+		Entry("a DaemonSet", "DaemonSet", "", 0, withMode, "inject false", "rollout undo daemonset/orders"),
 		Entry("one Parallel Pod", "StatefulSet", parallel, 1, withMode, "", ""),
 		Entry("an ordered standby", "StatefulSet", "", 1, withStandby, "", ""),
 		Entry("a standby with Recreate", "Deployment", recreate, 1, withStandby, "", ""),

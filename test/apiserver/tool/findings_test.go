@@ -96,6 +96,21 @@ var _ = Describe("The findings of podlease doctor", func() {
 		Expect(found).To(ConsistOf(HaveField("Found", HavePrefix("Deployment closed-port/web: "))))
 	}, SpecTimeout(timeout))
 
+	It("have a stored workload that a new cluster would refuse, until its owner accepts it", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "local-traffic")
+		createObject(ctx, ns, apps, "deployments", workload(server, ""))
+		createObject(ctx, ns, core, "services",
+			"{type: NodePort, externalTrafficPolicy: Local, selector: {app: web}, ports: [{port: 80, targetPort: http}]}")
+		hidden := ContainElement(says("warning", "Service web has externalTrafficPolicy: Local",
+			"add service/web to podlease.io/accept", "ambiguous-workload"))
+		Expect(examine(ctx, ns).Set).To(hidden)
+
+		const accept = `{"spec": {"template": {"metadata": {"annotations": {"podlease.io/accept": "service/web"}}}}}`
+		Expect(admin.AppsV1().Deployments(ns).Patch(ctx, "web", types.MergePatchType, []byte(accept),
+			metav1.PatchOptions{})).Error().NotTo(HaveOccurred())
+		Expect(examine(ctx, ns).Set).NotTo(hidden)
+	}, SpecTimeout(timeout))
+
 	DescribeTable("have a CronJob with the name of a workload under podlease", func(ctx SpecContext, resource string) {
 		ns := newNamespace(ctx, "same-name-"+resource)
 		createObject(ctx, ns, batch, "cronjobs", `{schedule: "@daily", jobTemplate: {spec: {template: {`+

@@ -1,0 +1,65 @@
+package advice
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+// restoreLabel marks each object that Velero restores.
+const restoreLabel = "velero.io/restore-name"
+
+// refuses reports whether the cluster's write is refused for a finding of r with the severity
+// [Ambiguity]. The write must bring the finding's subject. So a stored workload can be changed, and
+// can return to a revision that lacks the remedy.
+func (r row) refuses(f podplan.Finding, c Cluster) bool {
+	written, stored := c.Write.Written, c.Write.Stored
+	switch {
+	case written.Object == nil, written.isRecovered():
+		return false
+	case stored.Object == nil:
+		return true
+	}
+	c.Write = Write{}
+	return !slices.ContainsFunc(r.check(stored, c), func(old podplan.Finding) bool { return old.Subject == f.Subject })
+}
+
+// Ambiguous returns the parts that podlease.io/accept must name, whether or not it does.
+func (w Workload) Ambiguous(c Cluster) (parts []string) {
+	for _, r := range catalogue {
+		if r.Severity != Ambiguity {
+			continue
+		}
+		for _, f := range r.check(w, c) {
+			if podsettings.IsPartName(f.Subject) {
+				parts = append(parts, f.Subject)
+			}
+		}
+	}
+	return parts
+}
+
+// isRecovered reports whether a program writes the workload that cannot follow a remedy. The policy
+// podlease-removal has the same rule.
+func (w Workload) isRecovered() bool {
+	_, restored := w.Object.GetLabels()[restoreLabel]
+	return restored || metav1.GetControllerOfNoCopy(w.Object) != nil
+}
+
+// about gives findings their subject, and says whether they are settled.
+func about(subject string, settled bool, findings []podplan.Finding) []podplan.Finding {
+	for n := range findings {
+		findings[n].Subject = subject
+		findings[n].Settled = settled
+	}
+	return findings
+}
+
+// orAccept completes the remedy for a part.
+func orAccept(remedy, name string) string {
+	return remedy + "; or, if you have checked that it does no harm, add " + name + " to " + annotations.Accept
+}

@@ -1,0 +1,88 @@
+package advice
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// New Pods wait for the old Pods that their lease does not stop. This file finds the two writes for
+// which that is not enough.
+
+// NeedsPods reports whether the webhook should read the workload's Pods.
+func (u Write) NeedsPods() bool {
+	w, stored := u.Written, u.Stored
+	return stored.Object != nil && w.WantsSidecar() && (u.Grows(w.Replicas) || (w.Gated && !stored.Gated))
+}
+
+func (w Workload) guard() podview.Guard {
+	if !w.WantsSidecar() {
+		return podview.Guard{}
+	}
+	return podview.Guard{Lock: w.Lock(), Exec: w.Exec}
+}
+
+// guardsOfPods returns what the templates of the workload's Pods have asked for. It omits deleted Pods.
+func (u Write) guardsOfPods() (guards []podview.Guard) {
+	w := u.Written
+	for _, pod := range u.Pods {
+		if podview.WorkloadName(&pod) != w.Name || pod.DeletionTimestamp != nil {
+			continue
+		}
+		w.Template = corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta}
+		w.Exec = podplan.OutlineOf(&pod).Exec
+		guards = append(guards, w.guard())
+	}
+	return guards
+}
+
+// oldPodsScaled finds a count that grows while Kubernetes can still create a Pod that obeys no lease.
+// A Deployment scales its old ReplicaSets before it goes on with a rollout, even with Recreate. A
+// StatefulSet gives the old template only to the Pods below its partition.
+func (w Workload) oldPodsScaled(c Cluster) []podplan.Finding {
+	u, stored := c.Write, c.Write.Stored
+	if stored.Object == nil || !u.Grows(w.Replicas) {
+		return nil
+	}
+	scalesOldTemplate := w.partition() > stored.Replicas || (w.Deployment != nil && (stored.Replicas > 0 || w.paused()))
+	unguarded := func(g podview.Guard) bool { return w.guardsMoreThan(g.Lock != "", g.Exec) }
+	if !scalesOldTemplate || !slices.ContainsFunc(append(u.guardsOfPods(), stored.guard()), unguarded) {
+		return nil
+	}
+	return found("add the mode first, and more replicas in a second apply, when the rollout has finished",
+		"replicas grows to %d while old Pods obey no lease, so Kubernetes would add an old Pod, and the app would run twice",
+		w.Replicas)
+}
+
+// gatedBehindOldPods finds a rollout in which the new Pods wait for the old ones, and Kubernetes keeps
+// those until a new one is Ready.
+func (w Workload) gatedBehindOldPods(c Cluster) []podplan.Finding {
+	stored := c.Write.Stored
+	if stored.Object == nil || stored.Replicas == 0 || !w.Gated || !w.awaitsReadyPod() {
+		return nil
+	}
+	escapes := func(g podview.Guard) bool { return g.Escapes(w.guard()) }
+	if !escapes(stored.guard()) && (stored.Gated || !slices.ContainsFunc(c.Write.guardsOfPods(), escapes)) {
+		return nil
+	}
+	remedy := "first apply this without " + annotations.Readiness + ", and add that in a second apply, " +
+		"when the rollout has finished"
+	if w.Deployment != nil {
+		remedy += "; or use the strategy Recreate for this apply"
+	}
+	return found(remedy, "with %s, the rollout would never end: a new Pod is not Ready while it waits for the "+
+		"old Pods, which its lease does not stop, and Kubernetes keeps those until a new Pod is Ready",
+		w.Setting(annotations.Readiness))
+}
+
+// awaitsReadyPod reports whether a rollout keeps an old Pod until a new one is Ready.
+func (w Workload) awaitsReadyPod() bool {
+	if w.Deployment != nil {
+		return w.Overlaps() && w.unavailable() < w.Replicas
+	}
+	return w.Several() && !w.updatedByHand()
+}

@@ -1,0 +1,59 @@
+package adopt
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
+)
+
+// acceptedParts returns the names in Wish.Accept that are not those of workloads.
+func (p *planner) acceptedParts() []string {
+	return slices.DeleteFunc(slices.Clone(p.wish.Accept), func(name string) bool {
+		kind, _, _ := strings.Cut(name, "/")
+		return slices.Contains([]string{"deployment", "statefulset", "daemonset", "cronjob", "job"}, kind)
+	})
+}
+
+// recordAccepted adds the accepted parts to podlease.io/accept, so that the webhook and doctor know them.
+func (p *planner) recordAccepted() {
+	today := podsettings.Accepted(p.today.Template.Annotations)
+	names := today
+	for _, name := range p.acceptedParts() {
+		if podsettings.IsPartName(name) && name != unseenService.Name && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) > len(today) {
+		p.set(annotations.Accept, strings.Join(names, ","))
+	}
+}
+
+// checkAccepted blocks a name in --accept that is no part of the workload after the steps.
+func (p *planner) checkAccepted(w advice.Workload, c advice.Cluster) {
+	acceptable := w.Ambiguous(c)
+	for _, part := range p.parts {
+		if isAcceptable(part) && !slices.Contains(acceptable, part.Name) {
+			acceptable = append(acceptable, part.Name)
+		}
+	}
+	remedy := "remove --accept"
+	if len(acceptable) > 0 {
+		remedy = "want " + strings.Join(acceptable, " or ")
+	}
+	for _, name := range p.acceptedParts() {
+		if !slices.Contains(acceptable, name) {
+			p.block("--accept %q is no part that you can accept: %s", name, remedy)
+		}
+	}
+}
+
+// orFlag names the flag that accepts the part of a finding, if it is about one.
+func orFlag(f advice.Finding) string {
+	if !podsettings.IsPartName(f.Subject) {
+		return ""
+	}
+	return ", or give adopt --accept=" + f.Subject
+}
