@@ -18,8 +18,8 @@ import (
 )
 
 const adoptAbout = `Shows how a workload begins to use podlease: the annotations to add, what would go wrong, the
-steps in a safe order, and the way back. For a Helm chart, the steps are values and helm commands.
-The command changes nothing.
+steps, and the way back. For a Helm chart, the steps are values and helm commands. The command
+changes nothing.
 
 KIND is deployment, statefulset, daemonset, cronjob or job. The command reads the workload, its
 Services, volumes, autoscaler, NetworkPolicies, LimitRanges and quotas from the cluster, or with
@@ -110,8 +110,8 @@ func (o *adoptOptions) addFlags(f *settings.Flags) {
 	})
 	f.Enum(&o.method, string(adopt.Auto), []string{string(adopt.Auto), string(adopt.Recreate), string(adopt.Rolling)},
 		settings.Flag{
-			Name: "first-rollout", Usage: "recreate ends all old Pods first, and rolling lets them work beside the " +
-				"active one; auto keeps a worker's Pods apart, and a server's strategy",
+			Name: "first-rollout", Usage: "recreate ends all old Pods first, and rolling keeps the strategy " +
+				"unless readiness gating forbids that; auto also ends them for a volume that only one Pod can mount",
 		})
 
 	o.addConnectionFlags(f)

@@ -98,20 +98,14 @@ func (w Workload) waitsFor(holder string) []podplan.Finding {
 		"CronJob %s never does its work, because %s has the same lock, and keeps it", w.Name, holder)
 }
 
-// lockChanged finds an update whose new Pods do not exclude the old ones.
+// lockChanged finds a CronJob whose next Job does not exclude a running one. The new Pods of other kinds
+// wait for the old ones.
 func (w Workload) lockChanged(c Cluster) []podplan.Finding {
 	stored := c.Write.Stored
-	if !stored.WantsSidecar() || stored.Lock() == w.Lock() {
+	mayOverlap := len(stored.jobs) > 0 && w.CronJob.ConcurrencyPolicy != batchv1.ForbidConcurrent
+	if !mayOverlap || !stored.WantsSidecar() || stored.Lock() == w.Lock() {
 		return nil
 	}
-	overlaps := w.Replicas > 0 && w.startsBeside(stored)
-	if w.CronJob != nil {
-		overlaps = len(stored.jobs) > 0 && w.CronJob.ConcurrencyPolicy != batchv1.ForbidConcurrent
-	}
-	if !overlaps {
-		return nil
-	}
-	return found("end all old Pods first, or keep the old name",
-		"the lock changes from %s to %s, so a new Pod works beside the active one until that has ended",
-		stored.Lock(), w.Lock())
+	return found("wait until the Jobs have ended, or keep the old name",
+		"the lock changes from %s to %s, so the next Job can work beside a running one", stored.Lock(), w.Lock())
 }

@@ -236,7 +236,7 @@ func newPlanner(facts Facts, wish Wish) *planner {
 }
 
 // usesPodlease reports whether the Pods have a mode, or a wrapper that obeys the lease. Pods that
-// only have the sidecar work beside the active one, so they need the same steps as those without.
+// only have the sidecar need the same steps as those without.
 func (p *planner) usesPodlease() bool {
 	return p.today.WantsSidecar() && (p.today.Mode != "" || p.today.Exec)
 }

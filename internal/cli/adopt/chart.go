@@ -19,20 +19,20 @@ type Chart struct {
 // planChart is planSteps for a chart.
 func (p *planner) planChart() {
 	p.saveValues()
-	const text = "Upgrade, and wait until the new Pods have podlease."
-	switch apart := p.endsOldPodsFirst(); {
+	text := "Upgrade, and wait until the new Pods have podlease." + p.untried()
+	switch why := p.whyEndOldPodsFirst(); {
 	case p.today.CronJob != nil:
 		p.step("Upgrade. The annotations apply from the next Job on.", p.upgrade())
 	case p.today.Job != nil:
 		p.step("When the Job's Pods have ended, delete the Job, and upgrade. Kubernetes cannot change its Pod template.")
 	case p.today.Replicas == 0:
-		p.step("Upgrade. The workload has 0 replicas: scale it up when its old Pods have ended.", p.upgrade())
-	case apart && !p.today.KeepsPodsApart():
-		p.warnAboutRollout(apart)
-		p.Steps = append(p.Steps, p.endPods("End the old Pods, which obey no lease.", p.upgrade()))
+		p.step("Upgrade. The workload keeps its 0 replicas.", p.upgrade())
+	case why != "":
+		p.warnAboutClients(true)
+		p.Steps = append(p.Steps, p.endPods("End the old Pods. "+why, p.upgrade()))
 		p.step(text, slices.Concat([]string{p.upgrade()}, p.scaleUp(), p.awaitNewPods())...)
 	default:
-		p.warnAboutRollout(apart)
+		p.warnAboutClients(false)
 		p.step(text, append([]string{p.upgrade()}, p.awaitNewPods()...)...)
 	}
 	p.addStandbyToChart()

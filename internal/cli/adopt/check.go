@@ -115,7 +115,7 @@ func (p *planner) checkCommand() {
 // checkShape finds workloads that the steps cannot change safely.
 func (p *planner) checkShape() {
 	if setting := p.today.RolloutBlocker(); setting != "" {
-		p.block("with %s, Pods without podlease would keep running beside the active one: "+
+		p.block("with %s, Pods without podlease would keep the work: "+
 			"remove that setting until all Pods have podlease", setting)
 	}
 	if !p.today.Batch() && p.selector() == "" {

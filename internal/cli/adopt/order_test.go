@@ -62,7 +62,7 @@ func TestStepsRunNoWorkerTwiceAndEmptyNoService(t *testing.T) {
 			plan := adopt.Decide(facts, wish)
 			w := world{
 				workload: mustJSON(t, facts.Workload), oldPods: true,
-				apart: wish.FirstRollout == adopt.Recreate || len(facts.Beside) == 1,
+				apart: wish.FirstRollout == adopt.Recreate,
 			}
 			if len(facts.Beside) > 1 {
 				w.service = mustJSON(t, facts.Beside[1])
@@ -122,8 +122,9 @@ func (w *world) follow(t *testing.T, plan adopt.Plan) (problems []string) {
 			if w.run(t, command, now); !strings.Contains(command, "patch ") {
 				continue
 			}
+			before := now
 			now = w.read(t)
-			problems = append(problems, w.check(first, now)...)
+			problems = append(problems, w.check(first, before, now)...)
 		}
 	}
 	if now.Mode == "" || w.oldPods || !w.sidecars {
@@ -162,15 +163,15 @@ func (w *world) run(t *testing.T, command string, now state) {
 	}
 }
 
-func (w *world) check(first, now state) (problems []string) {
+func (w *world) check(first, before, now state) (problems []string) {
 	if w.apart && now.Mode != "" && w.oldPods && !now.recreate {
 		problems = append(problems, "a new Pod can start beside an old one")
 	}
+	if !w.apart && now.Mode != "" && !now.Gated && !first.recreate && (now.recreate || now.replicas == 0) {
+		problems = append(problems, "the old Pods end first without a reason")
+	}
 	if now.replicas > first.replicas && (w.oldPods || !w.sidecars) {
 		problems = append(problems, "a replica is added that may lack podlease")
-	}
-	if now.Mode == annotations.ModeServer && !w.apart && now.recreate && !first.recreate && now.replicas > 1 {
-		problems = append(problems, "Recreate empties the Service of a server")
 	}
 	for _, s := range now.services {
 		if s.Spec.Selector[annotations.Role] != "" && !w.elected {
@@ -189,7 +190,8 @@ func (w *world) check(first, now state) (problems []string) {
 			}
 		}
 	}
-	for _, f := range advice.CheckOffline(now.Workload, advice.Cluster{}, advice.Adopt).Findings {
+	write := advice.Write{Stored: before.Workload, Written: now.Workload}
+	for _, f := range advice.CheckOffline(now.Workload, advice.Cluster{Write: write}, advice.Apply).Findings {
 		if f.Severity == advice.Refusal {
 			problems = append(problems, f.String())
 		}

@@ -24,14 +24,14 @@ type Step struct {
 	Helm string `json:"helm,omitempty"`
 }
 
-// Rollout says how the first Pods with podlease replace the old ones, which obey no lease.
+// Rollout says how the first Pods with podlease replace the old ones.
 type Rollout string
 
 // The values of Rollout. An empty one means Auto.
 const (
 	Auto     Rollout = "auto"
 	Recreate Rollout = "recreate" // all old Pods end first, so clients find none for a while
-	Rolling  Rollout = "rolling"  // the workload's own strategy; old Pods may work beside the active one
+	Rolling  Rollout = "rolling"  // the workload's own strategy; the new Pods wait for the old ones
 )
 
 func (p *planner) step(text string, commands ...string) {
@@ -70,8 +70,7 @@ func (p *planner) planSteps() {
 		p.Optional = append(p.Optional,
 			byHand("Turn the app's own leader election off (%s). Without that, it delays each hand-over.", flag))
 	default:
-		p.step(fmt.Sprintf("Now turn the app's own leader election off (%s). Until now, it has kept old Pods apart "+
-			"from the active one. From now on, it would only delay each hand-over.", flag))
+		p.step(fmt.Sprintf("Turn the app's own leader election off (%s). It would only delay each hand-over.", flag))
 	}
 }
 
@@ -114,33 +113,31 @@ func (p *planner) jobLimits() Tree {
 	return spec
 }
 
-// endsOldPodsFirst reports whether the first rollout ends all old Pods before it starts a new one.
-// For a worker, safety matters most, and for a server, its clients do. Old and new Pods may overlap
-// only if they also do so today.
-func (p *planner) endsOldPodsFirst() bool {
+// whyEndOldPodsFirst says why all old Pods must end before a new one starts. It is empty if the
+// workload's own strategy works, because the new Pods then wait for the old ones.
+func (p *planner) whyEndOldPodsFirst() string {
 	switch {
+	case p.today.KeepsPodsApart() || p.today.Replicas == 0:
+	case p.gated() && p.stopsStandbys() && p.today.Overlaps():
+		return "A new Pod would not be Ready beside an old one, so the rollout would never end."
 	case p.wish.FirstRollout == Recreate:
-		return true
-	case p.wish.FirstRollout == Rolling, p.Mode == annotations.ModeAsk:
-		return false
-	case !p.today.Overlaps(), p.Mode == annotations.ModeWorker && len(p.clients) == 0:
-		return true
-	case p.today.Several():
-		return false
+		return "You have asked that all old Pods end first."
+	case p.wish.FirstRollout != Rolling && !p.today.Several() && (p.mayNotStart() || p.addsAffinity):
+		return "A new Pod may not start while the old one has its volume or port."
 	}
-	return p.Mode == annotations.ModeWorker || p.mayNotStart() || p.addsAffinity
+	return ""
 }
 
 func (p *planner) replacePods() {
-	apart := p.endsOldPodsFirst()
-	p.warnAboutRollout(apart)
+	why := p.whyEndOldPodsFirst()
+	apart := why != ""
+	p.warnAboutClients(apart)
 
 	if p.gated() && p.today.Replicas > 0 {
 		p.pinAutoscaler(p.today.Replicas, "Only one Pod will be Ready, so the next steps must know how many there are.")
 	}
-	if apart && p.today.Deployment != nil && !p.today.Recreates() {
-		p.step("Set the strategy Recreate. An old Pod obeys no lease, so it must end before a new one starts.",
-			p.merge(p.workload(), nest("spec.strategy", recreate())))
+	if apart && p.today.Deployment != nil {
+		p.step("Set the strategy Recreate. "+why, p.merge(p.workload(), nest("spec.strategy", recreate())))
 	}
 	if p.reach == byForwarder {
 		p.targetNames()
@@ -149,11 +146,11 @@ func (p *planner) replacePods() {
 	running := p.today.Replicas
 	switch {
 	case running == 0:
-		p.annotate("Add the annotations. The workload has 0 replicas: scale it up when its old Pods have ended.")
-	case apart && p.today.Deployment == nil && p.today.Overlaps():
-		running = p.restart()
+		p.annotate("Add the annotations. The workload keeps its 0 replicas.")
+	case apart && p.today.Deployment == nil:
+		running = p.restart(why)
 	default:
-		p.roll(apart)
+		p.annotate("Add the annotations, and wait until the new Pods have podlease."+p.untried(), p.awaitNewPods()...)
 	}
 
 	p.selectRole()
@@ -178,32 +175,21 @@ func (p *planner) hasTrialGap() bool {
 
 func minReady() Tree { return Tree{"minReadySeconds": int(timing.Trial.Seconds())} }
 
-func (p *planner) warnAboutRollout(apart bool) {
-	switch {
-	case p.today.Replicas == 0:
-	case apart && p.today.Overlaps() && len(p.clients) > 0:
-		p.warn("clients find no Pod between the end of the old one and the start of the new one: " +
-			"if old and new Pods may work at once, use --first-rollout=rolling")
-	case !p.today.Overlaps() && len(p.clients) > 0:
-		p.warn("clients find no Pod between the end of the old one and the start of the new one, " +
-			"as in each rollout today")
-	case !apart && p.today.Overlaps() && p.Mode != annotations.ModeAsk && p.ownElection() == "":
-		p.warn("old Pods work beside the active one until the rollout ends, as in each rollout today: if that does " +
-			"damage, use --first-rollout=recreate, with which clients find no Pod for a while")
+// warnAboutClients warns if clients lose the Pod that a rollout leaves them today. Only a forwarder
+// passes them to an old app.
+func (p *planner) warnAboutClients(apart bool) {
+	refuses := apart || (p.stopsStandbys() && p.reach != byForwarder)
+	if refuses && p.today.Replicas > 0 && p.today.Overlaps() && len(p.clients) > 0 {
+		p.warn("clients may find no app from the start of the first rollout until a new Pod is active")
 	}
 }
 
-// roll lets the workload's strategy replace the Pods.
-func (p *planner) roll(apart bool) {
-	text := "Add the annotations, and wait until the new Pods have podlease."
-	if p.today.StatefulSet != nil && !p.today.Several() {
-		text += " The StatefulSet ends its only Pod before it starts the new one."
+// untried returns a sentence for the step that replaces the old Pods.
+func (p *planner) untried() string {
+	if !p.stopsStandbys() {
+		return ""
 	}
-	if p.needsUnreadyLimit() && p.today.Several() && !apart {
-		p.step("Let a rollout go on with one Ready Pod. A standby is never Ready.",
-			p.merge(p.workload(), nest("spec.strategy", p.strategy(p.today.Replicas))))
-	}
-	p.annotate(text, p.awaitNewPods()...)
+	return " The new app starts when the last old Pod has ended, so this release has no trial."
 }
 
 // awaitNewPods waits until all Pods have podlease. Beside a standby that is never Ready, kubectl
@@ -239,7 +225,7 @@ func (p *planner) stopAndStart(replicas int32) (stop, start Tree) {
 }
 
 // restart ends all Pods of a kind that has no strategy Recreate. It returns the new replicas.
-func (p *planner) restart() int32 {
+func (p *planner) restart(why string) int32 {
 	stop, start := p.stopAndStart(1)
 	how := "Scale to 0"
 	if p.today.DaemonSet != nil {
@@ -249,7 +235,7 @@ func (p *planner) restart() int32 {
 		p.step("Keep the volumes. With today's policy, the next step would delete them.",
 			p.merge(p.workload(), whenScaled("Retain")))
 	}
-	p.step(how+", and wait. An old Pod obeys no lease, so it must end before a new one starts.",
+	p.step(how+", and wait. "+why,
 		p.patch(p.workload(), p.Patch)+" --dry-run=server", p.merge(p.workload(), stop), p.awaitPods("--for=delete"))
 	p.annotate("Add the annotations.")
 	p.step("Start again, and wait until the new Pods have podlease.",

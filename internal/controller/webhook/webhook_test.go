@@ -319,8 +319,6 @@ func TestRefusedUpdateGetsNoWarningAboutItsEffects(t *testing.T) {
 			scaled(2, "inject", "true"), "removes podlease"},
 		"only the sidecar, with a readiness that stalls the rollout": {worker,
 			scaled(2, "inject", "true", "readiness", "active"), scaled(2, "inject", "true"), "removes podlease"},
-		"a new lock, with a wrong TTL": {worker, scaled(2, "mode", "worker", "lock", "shop/new", "ttl", "soon"),
-			scaled(2, "mode", "worker", "lock", "shop/new"), "the lock changes"},
 	} {
 		for update, allowed := range map[*appsv1.Deployment]bool{c.refused: false, c.accepted: true} {
 			got := review(t, "Deployment", update, c.stored)

@@ -62,12 +62,13 @@ podlease refuses a write of a workload if work could be doubled or lost.
 | raises 'replicas' while Kubernetes would add a Pod without podlease | the mode first, and the replicas after its rollout |
 | has readiness gating, and new Pods that wait for old ones | the gating in a second apply, or 'Recreate' |
 
-- Only the write that brings the cause is refused. A stored workload gets a warning, also from
-  'podlease doctor', and you can still update it, scale it and undo the remedy. The first standby
-  brings a hook or a volume anew.
-- A workload with a controlling owner, or with the label 'velero.io/restore-name', gets only the warning.
-- A policy of the API server enforces the first row. The webhook enforces the others, and is skipped
-  while the controller is down. Neither sees 'kubectl scale'.
+- podlease refuses only the write that brings the cause. A stored workload gets a warning, also from
+  'podlease doctor'. You can still update it, scale it, and undo a remedy. A write that adds the
+  first standby brings each hook and volume.
+- A workload with a controlling owner, or with the label 'velero.io/restore-name', gets only the
+  warning.
+- A policy of the API server enforces the first row, unless the workload has 0 replicas. The webhook
+  enforces the others, but not while the controller is down. Neither sees 'kubectl scale'.
 
 ### Pods that the webhook refuses
 

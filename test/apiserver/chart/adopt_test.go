@@ -26,6 +26,8 @@ import (
 // adoptionStory is a release of testdata/singleton, whose user types what podlease adopt prints.
 type adoptionStory struct {
 	workload, values string
+	// flags are those of adopt.
+	flags string
 	// rendered means that adopt reads the output of helm template, and not the cluster.
 	rendered bool
 	// states are those of the workload after the steps, the optional steps and the way back: its
@@ -36,15 +38,15 @@ type adoptionStory struct {
 }
 
 var adoptionStories = map[string]adoptionStory{
-	"a Deployment goes through 0 replicas": {
-		workload: "deployment/app", states: []string{"1", "0", "1 worker", "1 worker 1", "0 worker 1", "1"},
+	"a Deployment keeps its Pod until it goes back": {
+		workload: "deployment/app", states: []string{"1", "1 worker", "1 worker 1", "0 worker 1", "1"},
 	},
 	"a rendered chart has no namespace and no name of the release": {
 		workload: "deployment/app", rendered: true,
-		states: []string{"1", "0", "1 worker", "1 worker 1", "0 worker 1", "1"},
+		states: []string{"1", "1 worker", "1 worker 1", "0 worker 1", "1"},
 	},
 	"a chart without replicas does not stay at 0": {
-		workload: "deployment/app", values: "replicas: null",
+		workload: "deployment/app", values: "replicas: null", flags: "--first-rollout=recreate",
 		states: []string{"1", "0", "0 worker", "1 worker", "1 worker 1", "0 worker 1", "0", "1"},
 	},
 	"Recreate returns after the optional RollingUpdate": {
@@ -55,9 +57,9 @@ var adoptionStories = map[string]adoptionStory{
 		workload: "statefulset/app", values: "kind: StatefulSet",
 		states: []string{"1", "1 worker", "1 worker 1", "0 worker 1", "1"},
 	},
-	"a DaemonSet is created again": {
+	"a DaemonSet is created again only on the way back": {
 		workload: "daemonset/app", values: "{kind: DaemonSet, replicas: null}",
-		states: []string{"all", "none", "all worker", "none", "all"},
+		states: []string{"all", "all worker", "none", "all"},
 	},
 	"the chart has another key": {
 		workload: "deployment/app", values: "key: annotations", refusal: "find the value for the annotations",
@@ -95,7 +97,7 @@ func (s adoptionStory) run(u *helmUser) {
 	put(u.t, filepath.Join(u.dir, "own.yaml"), s.values)
 	u.must(`helm install mail "$CHART" -n $NS --create-namespace -f own.yaml`)
 	before := u.spec(s.workload)
-	ask := "podlease adopt -n $NS --stop-signal=TERM -o json " + s.workload
+	ask := "podlease adopt -n $NS --stop-signal=TERM -o json " + s.workload + " " + s.flags
 	if s.rendered {
 		ask = `helm template mail "$CHART" -n $NS | ` + ask + " -f -"
 	}
