@@ -192,7 +192,7 @@ quorumDefaults:
     minReadySeconds: 45
     # -- Place the Redis Pods of a quorum on different machines: `soft` (if possible) or `hard` (always).
     antiAffinity: soft
-    # -- Let the controller evict a Redis Pod that shares a machine with another one, when a machine is free. Without persistence, the restart forgets the records of scheduled runs on that Redis node.
+    # -- Let the controller evict a Redis Pod that shares a machine with another one, when a machine is free.
     spread: true
     # -- Default: spread the Redis Pods over zones if possible. A constraint without `labelSelector` selects the Pods of its quorum.
     topologySpreadConstraints: []

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/lease/timing"
 )
 
@@ -195,7 +196,7 @@ func (l *Locker) keys(lock string) Keys {
 		k.Lock = lock
 	}
 	if l.opt.RunID != "" {
-		k.Run = p + ":run:" + l.opt.RunID
+		k.Run = p + naming.RunInfix + l.opt.RunID
 	}
 	return k
 }

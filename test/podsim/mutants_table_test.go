@@ -91,7 +91,7 @@ func mutants() []mutant {
 		{"one failed request stops the command", "although its term lasts", in(worker, hiccups),
 			edit(runningFile, `case a.Err != nil, c.killed:`, `case c.killed:`)},
 		{"one late reply turns a planned end into a failure", "within its grace period", in(worker, hiccups),
-			edit("internal/exec/guard/sidecar.go", `Permits: !s.old}`, `Permits: !s.old}
+			edit("internal/exec/guard/sidecar.go", `Leadership{Document: *event}`, `Leadership{Document: *event}
 		l.FinishForMs, err = 0, nil`)},
 		{"the guard confirms the stop when the first process exits", overlap, in(worker, mixed),
 			edit(runningFile,

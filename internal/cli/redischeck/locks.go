@@ -213,7 +213,7 @@ func (n *Nodes) Locks(ctx context.Context, names Names) ([]string, error) {
 		}
 		for _, key := range keys {
 			lock := strings.TrimPrefix(key, names.KeyPrefix)
-			if !strings.Contains(lock, ":run:") && !strings.Contains(lock, ":offer:") { // a record, or a standby's offer
+			if !strings.Contains(lock, naming.RunInfix) && !strings.Contains(lock, ":offer:") { // a record, or an offer
 				found[strings.TrimSuffix(lock, ":fence")] = true
 			}
 		}

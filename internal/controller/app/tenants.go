@@ -78,6 +78,7 @@ func (a *app) newQuorum(name string, c config.Quorum) (q tenants.QuorumAccess, e
 func (a *app) newUsers(name string, c config.Quorum, registry prometheus.Registerer) (*tenants.RedisUsers, error) {
 	options := tenants.RedisUsersOptions{
 		Quorum: name, Client: a.live, Grace: a.GracePeriod, Log: a.log.WithName("redis-users"),
+		Events: a.manager.GetEventRecorder(config.Program),
 		Secret: types.NamespacedName{Namespace: a.Namespace, Name: c.SecretName},
 		ACL:    types.NamespacedName{Namespace: a.Namespace, Name: c.ACLSecretName},
 		Locks:  redisusers.Locks{Prefix: cmp.Or(c.KeyPrefix, redisusers.DefaultPrefix), Shared: a.File.CrossNamespaceLocks},

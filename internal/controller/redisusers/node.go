@@ -35,6 +35,13 @@ type Node struct {
 	users Users  // of that process; unknown rules are empty
 }
 
+// Process is one life of a Redis server.
+type Process struct {
+	RunID string
+	// Persistent says that the server has an append-only file.
+	Persistent bool
+}
+
 type login struct {
 	password    string
 	authorities []byte
@@ -96,38 +103,43 @@ func (n *Node) Close() { _ = n.client.Close() }
 
 // Apply gives the server these users, and deletes other users of namespaces. It keeps users that
 // podlease did not create. Clients stay connected, unless Apply deletes their user. authorities are
-// the certificate authorities of a server with TLS. After an error, the next call continues the
-// work.
-func (n *Node) Apply(ctx context.Context, keys Keys, authorities []byte, users Users) error {
-	runID, err := n.identify(ctx, keys, authorities)
+// the certificate authorities of a server with TLS. It returns the process that has the users. After
+// an error, the next call continues the work.
+func (n *Node) Apply(ctx context.Context, keys Keys, authorities []byte, users Users) (Process, error) {
+	process, err := n.logIn(ctx, keys, authorities)
 	if err != nil {
-		return fmt.Errorf("redis node %s: %w", n.Address, err)
+		return Process{}, fmt.Errorf("redis node %s: %w", n.Address, err)
 	}
-	if runID != n.runID {
+	if process.RunID != n.runID {
 		if err := n.readUsers(ctx); err != nil {
-			return fmt.Errorf("list the users of redis node %s: %w", n.Address, err)
+			return Process{}, fmt.Errorf("list the users of redis node %s: %w", n.Address, err)
 		}
-		n.runID = runID
+		n.runID = process.RunID
 	}
 	if err := n.update(ctx, users); err != nil {
-		return fmt.Errorf("write users to redis node %s: %w", n.Address, err)
+		return Process{}, fmt.Errorf("write users to redis node %s: %w", n.Address, err)
 	}
-	return nil
+	return process, nil
 }
 
-// identify returns the run_id of the server's process. A server that restarted with an older file
-// may accept only the previous password.
-func (n *Node) identify(ctx context.Context, keys Keys, authorities []byte) (runID string, err error) {
+// logIn finds the password that the server accepts. A server that restarted with an older file may
+// accept only the previous one.
+func (n *Node) logIn(ctx context.Context, keys Keys, authorities []byte) (process Process, err error) {
 	for _, password := range keys.passwords(Controller) {
 		n.login.Store(&login{password, authorities})
-		var info map[string]map[string]string
-		info, err = n.client.InfoMap(ctx, "server").Result()
-		runID = info["Server"]["run_id"]
+		process, err = n.Process(ctx)
 		if !redis.IsAuthError(err) {
 			break
 		}
 	}
-	return runID, err
+	return process, err
+}
+
+// Process asks the server for its present process. Call it after [Node.Apply], which logs in.
+func (n *Node) Process(ctx context.Context) (Process, error) {
+	info := n.client.InfoMap(ctx, "server", "persistence")
+	persistent := info.Item("Persistence", "aof_enabled") == "1"
+	return Process{RunID: info.Item("Server", "run_id"), Persistent: persistent}, info.Err()
 }
 
 // ConnectionsInUse returns which share of the server's maxclients is in use. Call it after

@@ -1,6 +1,6 @@
 // Package redisusers manages the users of the Redis nodes that podlease deploys. Each namespace has
 // its own user, which can access only the locks of that namespace. podlease derives all passwords
-// from one key.
+// from one key. The controller's own user also copies the records of scheduled runs between nodes.
 package redisusers
 
 import (
@@ -12,12 +12,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // Users of podlease itself.
 const (
-	Controller = "controller" // may only manage users
+	Controller = "controller" // may manage users, and copy the records of runs
 	Operator   = "operator"   // may read all locks
 )
 
@@ -33,7 +34,7 @@ const (
 	sidecarCommands = "+evalsha +eval +script|load +get +set +pexpire +pttl +del +publish +subscribe +unsubscribe " +
 		"+ping +hello +time +info +client|id +client|setname"
 	operatorCommands   = "+evalsha +eval +script|load +get +pttl +scan +ping +hello +time +info +client|id +client|setname"
-	controllerCommands = "+acl|setuser +acl|deluser +acl|users +info"
+	controllerCommands = "+acl|setuser +acl|deluser +acl|users +info +eval_ro +scan +strlen +pttl +get +set"
 )
 
 // doctorLocks is the prefix of the locks that podlease doctor acquires.
@@ -86,7 +87,7 @@ type Users map[string]string
 // Users returns podlease's own users and the users of the namespaces.
 func (l Locks) Users(keys Keys, namespaces []string) Users {
 	users := Users{
-		Controller: rules(keys, Controller, controllerCommands),
+		Controller: rules(keys, Controller, "~"+l.records()+" "+controllerCommands),
 		// A user must have the right to write a key that a script gets, even if the script only
 		// reads it.
 		Operator: rules(keys, Operator, "~"+l.Prefix+"* "+operatorCommands+
@@ -126,6 +127,10 @@ func (l Locks) access(prefix string) string {
 	pattern := l.Prefix + prefix + "*"
 	return "~" + pattern + " &" + pattern
 }
+
+// records returns the pattern for the records of all runs. No other key of a Pod's lock matches it,
+// because the name of such a lock has no colon.
+func (l Locks) records() string { return l.Prefix + "*" + naming.RunInfix + "*" }
 
 // File returns the file of users for the nodes. It has only hashes of passwords. Its default user
 // is off, so clients cannot log in without a password.

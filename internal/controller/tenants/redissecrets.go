@@ -21,8 +21,9 @@ import (
 const (
 	presentKey  = "key"
 	previousKey = "previous-key"
-	authorities = "ca.crt"    // sidecars, from the Secret in their namespace
-	usersFile   = "users.acl" // Redis at its start, and the chart at an upgrade
+	filledKey   = "records-copied-to" // see recordCopier.filled
+	authorities = "ca.crt"            // sidecars, from the Secret in their namespace
+	usersFile   = "users.acl"         // Redis at its start, and the chart at an upgrade
 )
 
 // largestFile is the maximum size of the users of all namespaces in the file. A Secret has at most
@@ -69,7 +70,7 @@ func (u *RedisUsers) load(ctx context.Context) error {
 }
 
 // readKeys reads the quorum's Secret. It creates a key if there is none, and removes the previous
-// key when the grace period is over.
+// key when the grace period is over. It also stores which servers have got the records of runs.
 func (u *RedisUsers) readKeys(ctx context.Context) (quorumKeys, error) {
 	secret := &corev1.Secret{}
 	if err := client.IgnoreNotFound(u.Client.Get(ctx, u.Secret, secret)); err != nil {
@@ -89,6 +90,9 @@ func (u *RedisUsers) readKeys(ctx context.Context) (quorumKeys, error) {
 	if len(keys.Previous) > 0 {
 		data[previousKey] = keys.Previous
 	}
+	if filled := u.records.stored(secret.Data[filledKey]); filled != nil {
+		data[filledKey] = filled
+	}
 	if maps.EqualFunc(data, secret.Data, bytes.Equal) {
 		return keys, nil
 	}
@@ -96,7 +100,9 @@ func (u *RedisUsers) readKeys(ctx context.Context) (quorumKeys, error) {
 	if _, err := u.write(ctx, u.Secret, secret.ResourceVersion, data); err != nil {
 		return quorumKeys{}, err
 	}
-	u.Log.Info("keys of redis passwords written", "secret", u.Secret, "rotation", len(keys.Previous) > 0)
+	if !keys.Equal(redisusers.Keys{Present: secret.Data[presentKey], Previous: secret.Data[previousKey]}) {
+		u.Log.Info("keys of redis passwords written", "secret", u.Secret, "rotation", len(keys.Previous) > 0)
+	}
 	return keys, nil
 }
 

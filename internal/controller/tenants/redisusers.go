@@ -12,6 +12,7 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
@@ -43,8 +44,9 @@ type RedisUsersOptions struct {
 	// and it returns the authorities that clients must trust. It is nil without TLS.
 	Authorities func(ctx context.Context, known []byte) ([]byte, error)
 	// Grace is how long the nodes accept the previous passwords after a rotation.
-	Grace time.Duration
-	Log   logr.Logger
+	Grace  time.Duration
+	Events events.EventRecorder
+	Log    logr.Logger
 }
 
 // RedisUsers maintains the Redis users of a quorum. It writes the users to the file that the nodes
@@ -59,6 +61,7 @@ type RedisUsers struct {
 	// connections keeps the last value of a node that does not answer, because a full node may refuse
 	// the controller too.
 	connections *prometheus.GaugeVec
+	records     *recordCopier
 
 	// Only Start uses these.
 	loaded  bool
@@ -91,6 +94,7 @@ func NewRedisUsers(options RedisUsersOptions, registry prometheus.Registerer) *R
 		}, []string{"node"}),
 	}
 	registry.MustRegister(u.fill, u.connections)
+	u.records = newRecordCopier(&u.RedisUsersOptions, registry)
 	return u
 }
 
@@ -161,8 +165,10 @@ func (u *RedisUsers) wakeUp() {
 	}
 }
 
-// Start keeps the users up to date until ctx ends.
+// Start keeps the users up to date, and copies the records of runs to restarted nodes, until ctx ends.
 func (u *RedisUsers) Start(ctx context.Context) error {
+	var copying sync.WaitGroup
+	copying.Go(func() { u.records.run(ctx) })
 	for ctx.Err() == nil {
 		size, err := u.update(ctx)
 		wait := usersEvery
@@ -174,6 +180,7 @@ func (u *RedisUsers) Start(ctx context.Context) error {
 		pause(ctx, nil, time.Duration(size)*time.Microsecond)
 		pause(ctx, u.wake, wait)
 	}
+	copying.Wait()
 	for _, node := range u.Nodes {
 		node.Close()
 	}
@@ -244,12 +251,13 @@ func (u *RedisUsers) choose() map[string]bool {
 // users and no node accepts them. In this case, the credentials must not change.
 func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users redisusers.Users) error {
 	errs := make([]error, len(u.Nodes))
+	processes := make([]redisusers.Process, len(u.Nodes))
 	var calls sync.WaitGroup
 	for i, node := range u.Nodes {
 		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 			defer cancel()
-			errs[i] = node.Apply(ctx, keys.Keys, keys.authorities, users)
+			processes[i], errs[i] = node.Apply(ctx, keys.Keys, keys.authorities, users)
 			if errs[i] != nil {
 				return
 			}
@@ -267,17 +275,20 @@ func (u *RedisUsers) writeToNodes(ctx context.Context, keys quorumKeys, users re
 	}
 	u.mu.Unlock()
 
-	accepted := false
+	accepted := visit{}
 	var refusals []error
 	for i, err := range errs {
-		accepted = accepted || err == nil
+		if err == nil {
+			accepted[u.Nodes[i].Address] = processes[i]
+		}
 		if redisusers.Refused(err) {
 			refusals = append(refusals, err)
 		}
 		u.logChange(u.Nodes[i].Address, err)
 	}
+	u.records.offer(accepted)
 
-	if accepted || len(refusals) == 0 {
+	if len(accepted) > 0 || len(refusals) == 0 {
 		return nil
 	}
 	return fmt.Errorf("no Redis node accepts the users: restart the Redis Pods one by one, so "+

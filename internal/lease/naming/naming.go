@@ -37,6 +37,9 @@ func Identity(namespace, pod string) string {
 // RunIDAllowed describes the IDs of runs of scheduled work.
 const RunIDAllowed = "1 to 100 of A-Z a-z 0-9 . _ : + -"
 
+// RunInfix separates the lock's key from the run ID in the key of a record.
+const RunInfix = ":run:"
+
 // runID allows no braces, because they would change the hash tag of the record's key.
 var runID = regexp.MustCompile(`^[A-Za-z0-9._:+-]+$`)
 

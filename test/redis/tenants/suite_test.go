@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -57,6 +58,7 @@ type quorum struct {
 
 	users   *tenants.RedisUsers // of the running controller
 	metrics *prometheus.Registry
+	events  *events.FakeRecorder
 	stop    func()
 }
 
@@ -82,8 +84,9 @@ func startQuorum(ctx context.Context, q *quorum, options ...redistest.Option) *q
 func (q *quorum) startController(grace time.Duration) {
 	GinkgoHelper()
 	q.stop()
+	q.events = events.NewFakeRecorder(100)
 	options := tenants.RedisUsersOptions{
-		Quorum: "default", Client: q.secrets, Locks: q.locks, Grace: grace, Log: GinkgoLogr,
+		Quorum: "default", Client: q.secrets, Locks: q.locks, Grace: grace, Log: GinkgoLogr, Events: q.events,
 		Secret: types.NamespacedName{Namespace: system, Name: "redis"},
 		ACL:    types.NamespacedName{Namespace: system, Name: "redis-acl"},
 	}
