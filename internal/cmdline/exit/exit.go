@@ -22,7 +22,7 @@ const (
 	Settings      = 2
 	Unfit         = 3   // too many nodes are ineligible for a quorum
 	Lost          = 42  // the lease was lost, with --on-loss=exit
-	NotRecorded   = 74  // the run has succeeded, but too few nodes have recorded that (EX_IOERR)
+	NotRecorded   = 74  // the command has exited with 0, but its run is not recorded (EX_IOERR)
 	GaveUp        = 75  // the lease was not available in time, so the command has not run (EX_TEMPFAIL)
 	NotExecutable = 126 // the command cannot start, as in a shell
 	NotFound      = 127 // the command does not exist, as in a shell

@@ -43,12 +43,15 @@ func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 		recorded    int
 		want        int // the exit code of podlease exec
 	}{
-		"success":                            {runID: "noon", recorded: 1},
-		"no run ID":                          {},
-		"failure":                            {runID: "noon", code: 7, want: 7},
-		"success in a Pod":                   {runID: "noon", inPod: true, recorded: 1},
-		"success after SIGTERM":              {runID: "noon", before: []func(*fixture){interrupt}, recorded: 1},
-		"success after the kubelet's signal": {runID: "noon", inPod: true, before: []func(*fixture){interrupt}},
+		"success":               {runID: "noon", recorded: 1},
+		"no run ID":             {},
+		"failure":               {runID: "noon", code: 7, want: 7},
+		"success in a Pod":      {runID: "noon", inPod: true, recorded: 1},
+		"success after SIGTERM": {runID: "noon", before: []func(*fixture){interrupt}, recorded: 1},
+		"success after the kubelet's signal": {
+			runID: "noon", inPod: true, before: []func(*fixture){interrupt}, want: exit.NotRecorded,
+		},
+		"the same without a run ID": {inPod: true, before: []func(*fixture){interrupt}},
 		"the kubelet's signal after the success": {
 			runID: "noon", inPod: true, before: []func(*fixture){succeed, interrupt}, recorded: 1,
 		},

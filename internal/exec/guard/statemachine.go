@@ -154,9 +154,8 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case interrupted: // only a holder can record a run (rule 21)
 		m.report(Finished, exitAfterRecord(errLostBefore))
-	case m.InPod && m.exits.askedWhileRunning():
-		m.Log.Info("run not recorded: the command was asked to exit, so the next Pod repeats it", "run", c.runID)
-		m.report(Finished, &Effect{Kind: Exit})
+	case m.InPod && m.exits.askedWhileRunning(): // code 0 could complete the Job
+		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.NotRecorded, Text: askedToExit}})
 	default:
 		m.phase = recording
 		m.emit(Effect{Kind: Record, Limit: recordTimeout})
@@ -164,6 +163,8 @@ func (m *StateMachine) commandGone(result Result, err error) {
 }
 
 var errLostBefore = errors.New("the lease was lost while the command ran")
+
+const askedToExit = "run not recorded: the command was asked to exit, so the next Pod repeats it"
 
 const mayRunAgain = "the command has succeeded, but it may run again"
 
