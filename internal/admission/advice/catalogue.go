@@ -128,7 +128,6 @@ var catalogue = []row{
 	{podplan.MeshClearText, Rating{Mistake, hint | DoctorsPods, general}, injected, nil},
 	{"metrics-forwarded", Rating{Note, hint, general}, injected, Workload.refusedMetrics},
 	{"metrics-forwarded", Rating{Note, hint, general}, injected, Workload.annotatedServices},
-	{"run-lost", Rating{Note, hint, general}, injected, Workload.runHints},
 	{"runs-shared", Rating{Note, FirstApply, general}, injected, Workload.sharedRuns},
 	{"init-without-lease", Rating{Note, hint, general}, injected, Workload.initContainersOfJob},
 	{podplan.PartInStandby, Rating{Note, hint, general}, injected, Workload.partsInStandby},

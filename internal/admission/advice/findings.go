@@ -131,7 +131,8 @@ func (w Workload) unstableLock(Cluster) []podplan.Finding {
 		status, _ := podview.ReadStatus(w.Pod.Annotations)
 		return podplan.UnstableLockName(status.UnstableName)
 	}
-	hasStableLock := w.Template.Annotations[annotations.Lock] != "" || w.request().CronJob != ""
+	req := w.request()
+	hasStableLock := w.Template.Annotations[annotations.Lock] != "" || req.CronJob != "" || req.JobsLock != ""
 	if !podplan.Generated(w.Object) || hasStableLock {
 		return nil
 	}

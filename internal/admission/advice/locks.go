@@ -17,7 +17,9 @@ import (
 // This file finds Pods that share a lock by mistake, and Pods that no longer share one.
 
 // Lock returns the lock of the workload's Pods. For the Job of a CronJob, ask that CronJob.
-func (w Workload) Lock() string { return cmp.Or(w.Template.Annotations[annotations.Lock], w.ID()) }
+func (w Workload) Lock() string {
+	return cmp.Or(w.Template.Annotations[annotations.Lock], w.request().JobsLock, w.ID())
+}
 
 // keepsLock reports whether a Pod of the workload holds its lock all the time.
 func (w Workload) keepsLock() bool { return !w.Batch() && w.Replicas > 0 }

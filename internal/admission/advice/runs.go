@@ -34,24 +34,6 @@ func (w Workload) helpersOfRun(Cluster) []podplan.Finding {
 		strings.Join(helpers, " or "))
 }
 
-// runHints finds the Job of a scheduled run that judges a deleted Pod only by its exit code. The
-// review cannot know that code.
-func (w Workload) runHints(Cluster) []podplan.Finding {
-	var setting string
-	switch spec := w.JobSpec; {
-	case spec == nil, w.Pod.Annotations[annotations.RunID] == "":
-		return nil
-	case spec.PodFailurePolicy != nil:
-		setting = "a podFailurePolicy"
-	case spec.PodReplacementPolicy != nil && *spec.PodReplacementPolicy == batchv1.Failed:
-		setting = "podReplacementPolicy: Failed"
-	default:
-		return nil
-	}
-	return found("remove that setting, or let an interrupted command exit with another code",
-		"with %s, an evicted run is lost if its command exits with code 0", setting)
-}
-
 // sharesRuns reports whether the workload is a CronJob that skips a run which another one has done.
 func (w Workload) sharesRuns() bool {
 	return w.CronJob != nil && w.App != nil && w.Pod.Annotations[annotations.RunID] != ""

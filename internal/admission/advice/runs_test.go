@@ -1,33 +1,22 @@
 package advice_test
 
 import (
-	"strings"
 	"testing"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/podlease/podlease/internal/admission/advice"
 )
 
-func TestAJobThatJudgesAnEvictedRunByItsExitCodeGetsAHint(t *testing.T) {
-	for _, c := range []struct {
-		mode string
-		spec batchv1.JobSpec
-		want string
-	}{
-		{"cron", batchv1.JobSpec{}, ""},
-		{"cron", batchv1.JobSpec{PodReplacementPolicy: new(batchv1.TerminatingOrFailed)}, ""},
-		{"cron", batchv1.JobSpec{PodReplacementPolicy: new(batchv1.Failed)}, "with podReplacementPolicy: Failed"},
-		{"cron", batchv1.JobSpec{PodFailurePolicy: &batchv1.PodFailurePolicy{}}, "with a podFailurePolicy"},
-		{"worker", batchv1.JobSpec{PodFailurePolicy: &batchv1.PodFailurePolicy{}}, ""},
-	} {
-		cron := &batchv1.CronJob{ObjectMeta: named}
-		c.spec.Template = template("mode", c.mode)
-		c.spec.Template.Spec.RestartPolicy = corev1.RestartPolicyNever
-		cron.Spec.JobTemplate.Spec = c.spec
-		r := check(t, cron)
-		if got, _, _ := strings.Cut(strings.Join(r.Hints, "\n"), ", an evicted run"); r.Refusal != nil || got != c.want {
-			t.Errorf("mode %s: hints %q, refusal %v, want a hint that begins with %q", c.mode, r.Hints, r.Refusal, c.want)
-		}
+func TestJobsOfOneGenerateNameShareALockThatNoOtherKindHas(t *testing.T) {
+	job := &batchv1.Job{ObjectMeta: named}
+	job.GenerateName, job.Name = named.Name+"-", named.Name+"-x7k2p"
+	job.Spec.Template = template("mode", "worker")
+	job.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyNever
+	expectFinding(t, job, recent)
+	if w, _ := advice.AsWorkload(job); w.Lock() != "shop/orders_job" || w.HasDefaultLock() {
+		t.Errorf("lock %s, want shop/orders_job, which has no namesake", w.Lock())
 	}
 }
 

@@ -28,9 +28,10 @@ func TestDefaultLockThatMayChange(t *testing.T) {
 		"named Job":        {owners: job, lock: "orders-1"},
 		"DeploymentConfig": {owners: ownedBy("v1", "ReplicationController", "orders-1"), lock: "orders-1", warned: true},
 		"plain ReplicaSet": {owners: ownedBy("apps/v1", "ReplicaSet", "orders-v1"), lock: "orders-v1", warned: true},
-		"generated Job":    {job, metav1.ObjectMeta{GenerateName: "orders-"}, "orders-1", true},
+		"generated Job":    {job, metav1.ObjectMeta{GenerateName: "orders-"}, "orders_job", false},
 		"CronJob": {
-			job, metav1.ObjectMeta{OwnerReferences: ownedBy("batch/v1", "CronJob", "orders")}, "orders", false,
+			job, metav1.ObjectMeta{GenerateName: "by-hand-", OwnerReferences: ownedBy("batch/v1", "CronJob", "orders")},
+			"orders", false,
 		},
 		"ScaledJob": {
 			job, metav1.ObjectMeta{OwnerReferences: ownedBy("keda.sh/v1alpha1", "ScaledJob", "orders")}, "orders-1", true,

@@ -20,6 +20,9 @@ type Request struct {
 	CronJob string
 	// GeneratedJob means that a program has named the Pod's Job.
 	GeneratedJob bool
+	// JobsLock is the default lock of all Jobs that have the generateName of the Pod's Job. It is empty
+	// for a Job without one, and for the Job of a CronJob.
+	JobsLock string
 	// ScheduledAt is the time for which a CronJob made the Job, as in the Job's annotation. It is
 	// empty if a user created the Job.
 	ScheduledAt string
@@ -67,6 +70,9 @@ func defaultLock(pod *corev1.Pod, req Request) string {
 	if podview.OwningJob(pod) != "" && req.CronJob != "" {
 		return req.Namespace + "/" + req.CronJob
 	}
+	if podview.OwningJob(pod) != "" && req.JobsLock != "" {
+		return req.JobsLock
+	}
 	return req.Namespace + "/" + podview.WorkloadName(pod)
 }
 
@@ -80,7 +86,7 @@ func unstableName(pod *corev1.Pod, req Request) string {
 		podview.IsKind(o, "apps", "Deployment"), podview.IsKind(o, "batch", "CronJob"), // in the review of a workload
 		podview.IsKind(o, "apps", "StatefulSet"), podview.IsKind(o, "apps", "DaemonSet"),
 		podview.IsKind(o, "apps", "ReplicaSet") && podview.WorkloadName(pod) != o.Name,
-		podview.IsKind(o, "batch", "Job") && (req.CronJob != "" || !req.GeneratedJob):
+		podview.IsKind(o, "batch", "Job") && (req.CronJob != "" || req.JobsLock != "" || !req.GeneratedJob):
 		return ""
 	default:
 		return o.Kind + " " + o.Name
@@ -101,7 +107,11 @@ func UnstableLockName(name string) []Finding {
 		"the lock is named after %s, so a revision or run with another name would be active beside it", name)
 }
 
-// WithJob adds the scheduled time and the CronJob, which only the Pod's Job has.
+// jobsSuffix ends the lock of generated Jobs. No workload's name has an underscore, so no other kind
+// gets such a lock by default.
+const jobsSuffix = "_job"
+
+// WithJob adds the scheduled time, the CronJob and the generateName, which only the Pod's Job has.
 func (r Request) WithJob(job metav1.Object) Request {
 	r.ScheduledAt = job.GetAnnotations()[batchv1.CronJobScheduledTimestampAnnotation]
 	r.GeneratedJob = Generated(job)
@@ -109,8 +119,11 @@ func (r Request) WithJob(job metav1.Object) Request {
 	for i := range owners {
 		if podview.IsKind(&owners[i], "batch", "CronJob") {
 			r.CronJob = owners[i].Name
-			break
+			return r
 		}
+	}
+	if prefix := job.GetGenerateName(); prefix != "" {
+		r.JobsLock = r.Namespace + "/" + strings.TrimSuffix(prefix, "-") + jobsSuffix
 	}
 	return r
 }

@@ -34,7 +34,8 @@ const settingsNotes = `
 
 The lock is named '<namespace>/<workload>'. The workload is the Pod's Deployment, Rollout, StatefulSet,
 DaemonSet or CronJob, or else any other owner. A Pod without an owner uses its own name, or its
-'generateName' without the last '-'.
+'generateName' without the last '-'. Jobs with the 'generateName' 'import-' share the lock
+'<namespace>/import_job', which no other kind gets.
 
 **Before you rename a workload, set 'podlease.io/lock' to the lock's present name**, or the old and the
 new workload both have an active Pod. Delete the old workload within 10 s, as Helm does, or the new

@@ -202,13 +202,12 @@ var _ = Describe("The findings of podlease doctor", func() {
 		ns := newNamespace(ctx, "notes")
 		createObject(ctx, ns, apps, "statefulsets",
 			workload(server, "replicas: 2, updateStrategy: {rollingUpdate: {partition: 1}},"))
-		createObject(ctx, ns, batch, "cronjobs", `{schedule: "@daily", jobTemplate: {spec: {podReplacementPolicy: Failed, `+
+		createObject(ctx, ns, batch, "cronjobs", `{schedule: "@daily", jobTemplate: {spec: {`+
 			"template: {metadata: {annotations: {podlease.io/mode: cron, podlease.io/app-container: app}}, "+
 			"spec: {restartPolicy: Never, containers: ["+app+", {name: proxy, image: proxy}]}}}}}")
 		d := examine(ctx, ns)
 		Expect(d.of("canary-takes-all")).To(says("fit", "partition: 1", "a lock of its own", "workload-warning"))
 		Expect(d.of("run-never-ends")).To(says("fit", "container proxy", "native sidecar", "run-never-ends"))
-		Expect(d.of("run-lost")).To(says("fit", "podReplacementPolicy", "remove", "workload-warning"))
 	}, SpecTimeout(timeout))
 
 	It(`note several replicas with inject: "false", also if the workload itself has the mode`, func(ctx SpecContext) {
