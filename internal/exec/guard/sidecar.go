@@ -51,8 +51,8 @@ type Sidecar struct {
 	id    string // see sidecarclient.CommandHeader
 	start *latestStart
 
-	// Only Follow uses this.
-	checked netip.AddrPort // the control address that the sidecar named when findControl last succeeded
+	// checked is the control address that the sidecar named when findControl last succeeded. Only Follow uses it.
+	checked netip.AddrPort
 
 	mu         sync.Mutex
 	control    string                  // the address of the control endpoints
@@ -84,6 +84,8 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 	defer s.HTTP.CloseIdleConnections()
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 
 	// Try to connect before the first request. Otherwise a sidecar with --require-command replies
 	// that no command is connected.
@@ -103,6 +105,9 @@ func (s *Sidecar) Follow(ctx context.Context, report func(Reply)) error {
 		}
 
 		a := s.ask(ctx)
+		if errors.Is(a.Err, errOldSidecar) { // without this connection, that sidecar leaves the lease to others
+			return a.Err
+		}
 		report(a)
 		s.waitForNext(ctx, a)
 	}
@@ -187,7 +192,7 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 
 	if err != nil {
 		event = cmp.Or(s.swapEvent(nil), event)
-		if event == nil || event.Active {
+		if event == nil || event.Active || errors.Is(err, errOldSidecar) {
 			return Reply{Sent: sent, Start: start.Number, Err: err}
 		}
 		l = sidecarclient.Leadership{Document: *event}
@@ -201,9 +206,9 @@ func (s *Sidecar) ask(ctx context.Context) Reply {
 	}
 }
 
-// errOldSidecar is the error of each request to a sidecar that names no control address. Such a sidecar
-// may release its lease while the command runs.
-var errOldSidecar = errors.New("the sidecar is older than podlease 0.2.0: update its image")
+// errOldSidecar refuses a sidecar that names no control address. Such a sidecar may release its lease
+// while the command runs.
+var errOldSidecar = errors.New("the sidecar is too old for this podlease exec: update the sidecar's image")
 
 func (s *Sidecar) request(ctx context.Context, start Start) (sidecarclient.Leadership, error) {
 	if start.Number != 0 {

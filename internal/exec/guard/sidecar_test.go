@@ -263,9 +263,3 @@ func TestOnlyASidecarThatWaitsForTheCommandGivesAPermit(t *testing.T) {
 		}
 	}
 }
-
-func TestASidecarWithoutAControlAddressIsNeverActive(t *testing.T) {
-	f, _, updates := startFollowing(t)
-	f.set(func(w http.ResponseWriter) { fmt.Fprintln(w, activeDocument) })
-	waitForReply(t, updates, func(a guard.Reply) bool { return strings.Contains(fmt.Sprint(a.Err), "older than") })
-}

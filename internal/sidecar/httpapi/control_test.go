@@ -92,6 +92,9 @@ func (v *verbs) Grant(s permits.Start) bool {
 // Killed implements httpapi.Commands.
 func (*verbs) Killed(permits.Start) {}
 
+// Refuse implements httpapi.Commands.
+func (*verbs) Refuse(string) {}
+
 // Confirm implements httpapi.Commands.
 func (v *verbs) Confirm(s permits.Start) { v.calls = append(v.calls, fmt.Sprint("confirm ", s)) }
 
@@ -283,7 +286,7 @@ func TestControlRefuses(t *testing.T) {
 		"too long":              {"POST", "/v1/step-down?for=25h", local, http.StatusBadRequest, "0s to 24h"},
 		"empty":                 {"POST", "/v1/step-down?for=", local, http.StatusBadRequest, "0s to 24h"},
 		"twice":                 {"POST", "/v1/step-down?for=1s&for=2s", local, http.StatusBadRequest, "once"},
-		"an old podlease exec":  {"POST", "/v1/command/running?term=old", local, http.StatusConflict, "update it"},
+		"an old podlease exec":  {"POST", "/v1/command/running?term=old", local, http.StatusConflict, "too old"},
 		"no outcome":            {"POST", "/v1/command/ended", local, http.StatusBadRequest, "failed=true"},
 		"unknown parameter":     {"POST", "/v1/step-down?pause=1s", local, http.StatusBadRequest, "pause"},
 		"bad query":             {"POST", "/v1/step-down?for=%zz", local, http.StatusBadRequest, "for=%zz"},

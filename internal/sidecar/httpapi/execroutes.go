@@ -44,8 +44,11 @@ func startOf(r *http.Request) permits.Start {
 func (c *Control) commandRuns(w http.ResponseWriter, r *http.Request, commands Commands) {
 	start := startOf(r)
 	switch {
-	case start.Number == 0: // after any status but 409, an old podlease exec starts its command without a permit
-		writeProblem(w, http.StatusConflict, "this podlease exec is older than podlease 0.2.0: update it")
+	case start.Number == 0:
+		commands.Refuse(start.Program)
+		// After any status but 409, a podlease exec that knows no permits starts its command anyway.
+		writeProblem(w, http.StatusConflict, "this podlease exec is too old, because it asks for no permit: "+
+			"replace it by the program /podlease-exec of the sidecar's image")
 	case r.URL.Query().Get("gone") == "true":
 		commands.Confirm(start)
 		c.answer(w, nil)
