@@ -96,7 +96,7 @@ test: linux ## Run the unit tests of every program, and the tests on real Redis
 	  'make test-chart' 'the Helm chart' \
 	  'make faults sim' 'faults of real processes; long searches, and mutants' \
 	  'make test-load' 'the library with 100 000 locks' \
-	  'make test-upgrade' 'the releases beside this code' \
+	  'make test-upgrade' 'the last release beside this code' \
 	  'make test-interop' 'other Redlock clients and languages' \
 	  'make e2e' 'a real cluster (needs root)' \
 	  'make test-slow' 'the rest of test/cluster, and all other slow checks (needs root and hours)'
@@ -167,7 +167,7 @@ test-chart: $(GOTESTSUM) $(HELM_UNITTEST) $(HELM_DOCS) ## Test the Helm chart, i
 	  { echo "charts/podlease/README.md is not up to date: run make chart-readme" >&2; exit 1; }
 
 .PHONY: test-upgrade
-test-upgrade: $(GOTESTSUM) ## Check that all names of the releases still work, and run their sidecars beside new ones
+test-upgrade: $(GOTESTSUM) ## Check that the names of the last release still work, and run its programs beside new ones
 	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test upgrade
 
 .PHONY: test-image

@@ -31,9 +31,6 @@ func specsOfOneLock(old, now *version) {
 		}, SpecTimeout(timeout))
 
 		It("repeats no recorded run after "+change.name, func(ctx SpecContext) {
-			if (command{program: old.program(ctx, "podlease-sidecar")}).help(ctx, "--run-id=1") == "" {
-				Skip("the release has no records of runs")
-			}
 			repeatRuns(ctx, change.first, change.second)
 		}, SpecTimeout(timeout))
 	}

@@ -1,16 +1,12 @@
-// Package upgrade_test checks that everything that worked with a release still works. It takes
-// the expectations from the released commits: from their source, their programs and their chart.
+// Package upgrade_test checks that everything that worked with the last release still works, except for
+// the listed breaks. It takes the expectations from that commit's source, programs and chart.
 package upgrade_test
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -45,49 +41,20 @@ var comparisons = []struct {
 	{"chart values", chartBreaks},
 }
 
-var _ = Describe("The working tree", func() {
-	now := &version{find: release.WorkingTree}
-	for _, r := range release.All() {
-		old := &version{find: r.Checkout}
-		Context("after release "+r.Name, func() {
-			for _, c := range comparisons {
-				It("keeps the "+c.kind, func(ctx SpecContext) {
-					expectOnlyKnownBreaks(r, c.kind, c.breaks(ctx, old, now))
-				}, SpecTimeout(timeout))
-			}
-			specsOfOneLock(old, now)
-			specsOfCommands(old, now)
-			specOfForwarders(old, now)
-			specOfGracePeriods(old, now)
-			specOfTheConfiguration(old, now)
-		})
+var _ = Describe("The working tree, after the last release,", func() {
+	old, now := &version{find: release.Last().Checkout}, &version{find: release.WorkingTree}
+	for _, c := range comparisons {
+		It("keeps the "+c.kind, func(ctx SpecContext) {
+			expectOnlyKnownBreaks(c.kind, c.breaks(ctx, old, now))
+		}, SpecTimeout(timeout))
 	}
-	for _, r := range release.Formats()[:2] { // the two forms of the token
-		Context("after commit "+r.Name, func() { specsOfOneLock(&version{find: r.Checkout}, now) })
-	}
+	specOfTheChangelog(now)
+	specsOfOneLock(old, now)
+	specsOfCommands(old, now)
+	specOfForwarders(old, now)
+	specOfGracePeriods(old, now)
+	specOfTheConfiguration(old, now)
 })
-
-// expectOnlyKnownBreaks also fails if a known break is repaired, so that it cannot return unnoticed.
-func expectOnlyKnownBreaks(r release.Release, kind string, found []string) {
-	GinkgoHelper()
-	file := "testdata/broken-since-" + r.Name + ".txt"
-	text, err := os.ReadFile(file)
-	if !errors.Is(err, fs.ErrNotExist) {
-		Expect(err).NotTo(HaveOccurred())
-	}
-	known := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
-		return !strings.HasPrefix(line, kind+": ")
-	})
-	found = prefixed(kind+": ", found)
-	if broken := without(found, known); len(broken) > 0 {
-		Fail(fmt.Sprintf("users of release %s rely on these: restore them, or list them in testdata and the changelog:\n%s",
-			r.Name, strings.Join(broken, "\n")))
-	}
-	if repaired := without(known, found); len(repaired) > 0 {
-		Fail(fmt.Sprintf("these work again: remove them from %s:\n%s",
-			file, strings.Join(repaired, "\n")))
-	}
-}
 
 // lost returns the facts about a release that are no longer true.
 func lost(old, now []string) []string {

@@ -1,5 +1,5 @@
-// Package release checks out and builds earlier releases of podlease from the Git history, so that
-// tests can compare them with the working tree, and run them beside it.
+// Package release checks out and builds the last release of podlease from the Git history, so that
+// tests can compare it with the working tree, and run it beside that.
 package release
 
 import (
@@ -15,45 +15,26 @@ import (
 	_ "embed"
 )
 
-//go:embed releases.txt
-var releases string
-
-//go:embed formats.txt
-var formats string
+// last has the name and the commit of the last release.
+//
+//go:embed last.txt
+var last string
 
 // Release is a released commit.
 type Release struct{ Name, Commit string }
 
-// All returns the releases, the oldest first.
-func All() []Release { return parse(releases) }
-
-// Formats returns the commits before the first release that have introduced a stored format.
-func Formats() []Release { return parse(formats) }
-
-func parse(list string) []Release {
-	var all []Release
-	for line := range strings.Lines(list) {
-		if name, commit, _ := strings.Cut(strings.TrimSpace(line), " "); name != "" && name != "#" {
-			all = append(all, Release{name, commit})
-		}
-	}
-	return all
-}
-
-// Last returns the latest release.
+// Last returns the last release.
 func Last() Release {
-	all := All()
-	return all[len(all)-1]
+	name, commit, _ := strings.Cut(strings.TrimSpace(last), " ")
+	return Release{name, commit}
 }
 
-// Named returns the release with this name.
-func Named(name string) (Release, error) {
-	for _, r := range append(Formats(), All()...) {
-		if r.Name == name {
-			return r, nil
-		}
+// Named returns the last release, or the commit with this hash.
+func Named(name string) Release {
+	if r := Last(); r.Name == name {
+		return r
 	}
-	return Release{}, fmt.Errorf("release %q is unknown: use a name from internal/testkit/release/releases.txt", name)
+	return Release{name, name}
 }
 
 // Tree is a folder with the source of podlease.

@@ -37,10 +37,6 @@ func Source(ctx context.Context, releaseName string) (tree release.Tree, tag str
 		tree, err = release.WorkingTree(ctx)
 		return tree, "dev", err
 	}
-	r, err := release.Named(releaseName)
-	if err != nil {
-		return "", "", err
-	}
-	tree, err = r.Checkout(ctx)
+	tree, err = release.Named(releaseName).Checkout(ctx)
 	return tree, "release-" + releaseName, err
 }

@@ -16,12 +16,10 @@ import (
 	"github.com/podlease/podlease/internal/testkit/controlplane"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
 	"github.com/podlease/podlease/internal/testkit/release"
+	"github.com/podlease/podlease/internal/testkit/stored"
 
 	. "github.com/onsi/gomega"
 )
-
-// secondRelease does not shorten long names, and keeps no policy.
-var secondRelease = release.Formats()[1]
 
 // keptPolicies are the kinds of policies that an uninstall may keep.
 const keptPolicies = "validatingadmissionpolicy,validatingadmissionpolicybinding,networkpolicy"
@@ -189,9 +187,12 @@ func keepsAuthority(i installation) {
 func keepsStatefulSet(i installation) {
 	name := strings.Repeat("a", 39)
 	set := "statefulset.apps/" + name + "-redis-default"
-	i.installReleased(secondRelease, "--set=fullnameOverride="+name)
+	earlier := i.t.TempDir()
+	put(i.t, filepath.Join(earlier, "Chart.yaml"), "{apiVersion: v2, name: podlease, version: 0.1.0}")
+	put(i.t, filepath.Join(earlier, "templates", "redis.yaml"), string(stored.Read(i.t, "17816d3/statefulset.yaml")))
+	i.install(earlier)
 	i.kubectl("patch", set, "--subresource=status", `--patch={"status":{"replicas":3}}`)
-	i.install(chart, "--reuse-values")
+	i.install(chart, "--set=fullnameOverride="+name)
 	i.Expect(i.kubectl("get", "statefulsets", "--output=name")).To(ConsistOf(set))
 
 	const persistence = "--set=quorumDefaults.deploy.persistence."
@@ -266,7 +267,7 @@ func (i installation) install(path string, flags ...string) {
 	i.Expect(i.tryInstall(path, flags...)).To(Succeed())
 }
 
-// installReleased uses Helm 3, because Helm 4 cannot render every released chart.
+// installReleased uses Helm 3, so that the stories with Helm 4 also change from one Helm to the other.
 func (i installation) installReleased(r release.Release, flags ...string) {
 	i.words("helm", append([]string{
 		"install", "podlease", releasedChart(i.t, r), "--create-namespace", "--disable-openapi-validation",

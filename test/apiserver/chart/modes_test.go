@@ -14,9 +14,6 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// beforeModes is the last release whose webhook and policies know no modes.
-var beforeModes = release.Formats()[2]
-
 // withMode sets the mode worker.
 func withMode(pod *corev1.Pod) *corev1.Pod {
 	pod.Annotations[annotations.Mode] = annotations.ModeWorker
@@ -53,7 +50,9 @@ func (i installation) followAdvice(refused *corev1.Pod) {
 
 // In this upgrade, Helm changes the parent's workloads while the old webhook still answers.
 func guardsModesOfParent(i installation) {
-	i.installReleased(beforeModes, "--set=webhook.failurePolicy=Ignore") // no Pod runs, so no webhook answers
+	i.installReleased(release.Last(), "--set=webhook.failurePolicy=Ignore") // no Pod runs, so no webhook answers
+	// A chart whose webhook knows no modes lacks this policy.
+	i.kubectl("delete", "validatingadmissionpolicy,validatingadmissionpolicybinding", "podlease-mode")
 	parent := parentChart(i.t)
 	put(i.t, filepath.Join(parent, "templates", "pod.yaml"), `apiVersion: v1
 kind: Pod

@@ -5,17 +5,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/podlease/podlease/internal/testkit/release"
-
 	. "github.com/onsi/gomega"
 )
 
 // redisCounted is how many seconds the sidecars need until they count a new Redis Pod: 30 for a DNS
 // cache, 9 for the Pod's address and the connection, and 31 for the quarantine.
 const redisCounted = 70
-
-// withoutStopDelay is the last release whose Redis Pods stop at once.
-var withoutStopDelay = release.Formats()[4]
 
 func (i installation) redisSet() *appsv1.StatefulSet {
 	i.t.Helper()
@@ -42,17 +37,15 @@ func outlastsDNSCache(i installation) {
 	i.install(chart)
 	i.Expect(i.redisSet().Spec.Template).To(Equal(first.Spec.Template), "an upgrade without a change")
 
-	for _, values := range []string{"--reset-then-reuse-values", "--reset-values"} {
-		i.removeAll()
-		i.installReleased(withoutStopDelay)
-		released := i.redisSet().Spec.Template
-		i.install(chart, values)
-		upgraded := i.redisSet().Spec.Template
-		i.Expect(overlapOf(released.Spec, upgraded.Spec)).To(BeNumerically(">=", redisCounted), "an upgrade")
-		i.Expect(overlapOf(upgraded.Spec, released.Spec)).To(BeNumerically(">=", redisCounted), "a rollback")
-		i.install(chart, values)
-		i.Expect(i.redisSet().Spec.Template).To(Equal(upgraded), "a second upgrade")
-	}
+	i.removeAll()
+	i.install(chart, "--set=quorumDefaults.deploy.minReadySeconds=70") // these Pods stop at once
+	stopping := i.redisSet().Spec.Template
+	i.install(chart, "--reset-values")
+	upgraded := i.redisSet().Spec.Template
+	i.Expect(overlapOf(stopping.Spec, upgraded.Spec)).To(BeNumerically(">=", redisCounted), "an upgrade")
+	i.Expect(overlapOf(upgraded.Spec, stopping.Spec)).To(BeNumerically(">=", redisCounted), "a rollback")
+	i.install(chart, "--reset-values")
+	i.Expect(i.redisSet().Spec.Template).To(Equal(upgraded), "a second upgrade")
 
 	// Both delays together would take three Pods beyond the five minutes for which Helm waits.
 	readyAfterChange := func(note, currentRevision string) int32 {
@@ -61,6 +54,6 @@ func outlastsDNSCache(i installation) {
 		i.install(chart, "--set=quorumDefaults.deploy.podAnnotations.note="+note)
 		return i.redisSet().Spec.Template.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds
 	}
-	i.Expect(readyAfterChange("a", "old")).To(BeEquivalentTo(redisCounted), "a change while released Pods run")
+	i.Expect(readyAfterChange("a", "old")).To(BeEquivalentTo(redisCounted), "a change while the old Pods run")
 	i.Expect(readyAfterChange("b", "new")).To(BeEquivalentTo(45), "a later change")
 }

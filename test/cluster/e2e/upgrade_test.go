@@ -12,10 +12,8 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-var _ = Describe("Workloads", Label("upgrade"), ownCluster, func() {
-	for _, r := range release.All() {
-		Describe("of release "+r.Name, Label("from-"+r.Name), Ordered, func() { specsOfUpgrade(r) })
-	}
+var _ = Describe("Workloads of the last release", Label("upgrade"), ownCluster, Ordered, func() {
+	specsOfUpgrade(release.Last())
 })
 
 func specsOfUpgrade(from release.Release) {

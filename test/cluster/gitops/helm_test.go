@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 
-	"github.com/podlease/podlease/internal/testkit/release"
 	"github.com/podlease/podlease/internal/testkit/testcluster"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -39,8 +38,7 @@ var _ = Describe("Helm", Label("helm"), func() {
 	It("keeps the term and the data from Redis 7.4 to Redis 8, and back", Label("redis-8"), func(ctx context.Context) {
 		const persistence = "--set=quorums.default.deploy.persistence.enabled=true"
 		volumes := newVolumes(ctx)
-		run(ctx, helmArgs(loadRelease(ctx, "40152bb"), persistence,
-			"--set=image.tag=released,sidecar.image.tag=released,tool.image.tag=released")...)
+		run(ctx, helmArgs(chart, persistence, "--set=quorumDefaults.deploy.image.tag=7.4")...)
 		apply(ctx, shop, w.manifests())
 		before := w.works(ctx)
 		runs := func(version string) {
@@ -70,21 +68,6 @@ var _ = Describe("Helm", Label("helm"), func() {
 		w.handsOver(ctx, shop)
 	})
 })
-
-// loadRelease loads the images of a release with the tag "released", and returns its chart.
-func loadRelease(ctx context.Context, name string) string {
-	GinkgoHelper()
-	r, err := release.Named(name)
-	Expect(err).NotTo(HaveOccurred())
-	tree, err := r.Checkout(ctx)
-	Expect(err).NotTo(HaveOccurred())
-	archives, err := tree.Images(ctx, "released")
-	Expect(err).NotTo(HaveOccurred())
-	for _, archive := range archives {
-		run(ctx, root+"/test/cluster/cluster", "load", archive, archive)
-	}
-	return tree.Path("charts/podlease")
-}
 
 // redis runs a command on a Redis node, with the credentials of the workload's namespace.
 func redis(ctx context.Context, node int, command ...string) string {

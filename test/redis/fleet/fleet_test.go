@@ -155,9 +155,7 @@ func source(t *testing.T) release.Tree {
 	}
 	checkout := release.WorkingTree
 	if *releaseName != "" {
-		r, err := release.Named(*releaseName)
-		check(t, err)
-		checkout = r.Checkout
+		checkout = release.Named(*releaseName).Checkout
 	}
 	tree, err := checkout(t.Context())
 	check(t, err)
