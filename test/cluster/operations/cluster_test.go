@@ -71,6 +71,11 @@ func skipWithoutCluster(t *testing.T) {
 
 // openCluster installs the chart. Without flags for Helm, it has its defaults.
 func openCluster(t *testing.T, helmFlags ...string) *cluster {
+	return openClusterAt(t, *releaseName, helmFlags...)
+}
+
+// openClusterAt is like openCluster, for a commit. An empty one stands for the working tree.
+func openClusterAt(t *testing.T, commit string, helmFlags ...string) *cluster {
 	skipWithoutCluster(t)
 	g, ctx := NewWithT(t), t.Context()
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
@@ -80,7 +85,7 @@ func openCluster(t *testing.T, helmFlags ...string) *cluster {
 	node, err := c.api.CoreV1().Nodes().Get(ctx, machines[len(machines)-1], metav1.GetOptions{})
 	g.Expect(err).NotTo(HaveOccurred(), "the cluster needs three nodes")
 	c.capacity = node.Status.Allocatable.Cpu().MilliValue()
-	tree, tag, err := testcluster.Source(ctx, *releaseName)
+	tree, tag, err := testcluster.Source(ctx, commit)
 	g.Expect(err).NotTo(HaveOccurred())
 	c.chart, c.tag = tree.Path("charts/podlease"), tag
 	c.tool = filepath.Join(t.TempDir(), "podlease")
@@ -93,8 +98,7 @@ func openCluster(t *testing.T, helmFlags ...string) *cluster {
 
 func (c *cluster) install(t *testing.T, tree release.Tree, helmFlags []string) {
 	g, ctx, root := NewWithT(t), t.Context(), t.TempDir()
-	archives, err := tree.Images(ctx, c.tag)
-	g.Expect(err).NotTo(HaveOccurred())
+	loadImages(t, tree, c.tag)
 	busybox, err := exec.LookPath("busybox")
 	g.Expect(err).NotTo(HaveOccurred())
 	applets, busyboxImage := t.TempDir(), []string{script, "program-image", "localhost/operations-busybox:1"}
@@ -110,15 +114,21 @@ func (c *cluster) install(t *testing.T, tree release.Tree, helmFlags []string) {
 		{"kubectl", "apply", "--filename=testdata/cluster.yaml"},
 		{"kubectl", "patch", "--namespace=kube-system", "deployment/coredns", "--patch-file=testdata/dns.yaml"},
 	}
-	for _, archive := range archives {
-		steps = append(steps, []string{script, "load", archive, archive})
-	}
 	for _, step := range steps {
 		g.Expect(testcluster.Run(ctx, "", step[0], step[1:]...)).Error().NotTo(HaveOccurred())
 	}
 	flags := []string{"--install", "--create-namespace", "--wait", "--timeout=7m", "--set-string",
 		testcluster.ImageTags(c.tag) + ",quorumDefaults.deploy.image.tag=7-alpine"}
 	g.Expect(c.upgrade(ctx, append(flags, helmFlags...)...)).To(Succeed())
+}
+
+func loadImages(t *testing.T, tree release.Tree, tag string) {
+	g := NewWithT(t)
+	archives, err := tree.Images(t.Context(), tag)
+	g.Expect(err).NotTo(HaveOccurred())
+	for _, archive := range archives {
+		g.Expect(testcluster.Run(t.Context(), "", script, "load", archive, archive)).Error().NotTo(HaveOccurred())
+	}
 }
 
 // upgrade runs helm upgrade, which always replaces the controller's Pods.
