@@ -81,7 +81,7 @@ controller:
 
 # -- Prefix for the identity of every sidecar. Set it if several clusters share Redis nodes.
 clusterName: ""
-# -- Key of the Pod label with the value `active` or `standby`. Use a domain that only podlease uses: the admission policies protect this label on all Pods.
+# -- Key of the Pod label with the value `active` or `standby`. Use a domain that only podlease uses, outside `kubernetes.io` and `k8s.io`: the admission policies protect this label on all Pods.
 roleLabel: podlease.io/role
 
 sidecar:
@@ -154,7 +154,7 @@ quorumDefaults:
   copySecret: true
   # -- Redis user, for a Secret without the key username.
   username: ""
-  # -- Prefix of all keys on the nodes. Empty: `podlease:`.
+  # -- Prefix of all keys on the nodes, from the characters `A-Z a-z 0-9 . _ : / -`. Empty: `podlease:`.
   keyPrefix: ""
   # -- Namespaces that may use the quorum: a list of names, or a label selector. Default: all namespaces.
   namespaces: []
@@ -202,7 +202,7 @@ quorumDefaults:
     podLabels: {}
     # -- Keep the Redis Pods, their NetworkPolicy and their disruption budget on `helm uninstall` and when Argo CD prunes, so that running workloads stay active.
     keep: true
-    # -- Requests and limits of each Redis Pod. The memory limit decides how many sidecars a node can serve: 128Mi are enough for 280.
+    # -- Requests and limits of each Redis Pod. The memory limit decides how many sidecars a node can serve: 128Mi are enough for 280. The least is 32Mi.
     resources:
       requests: {cpu: 50m, memory: 64Mi}
       limits: {memory: 128Mi}

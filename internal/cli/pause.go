@@ -28,9 +28,9 @@ takes over until you run podlease resume. With the mode ask, only the task that 
 Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the
 ConfigMap ` + pauses.ConfigMap + `.
 ` + pauseRights + `
-The command gets no confirmation without permission to get pods/proxy, or if a
-firewall keeps the API server from port 8484 of all sidecars. It then waits for the label standby
-and the grace period, and warns.
+The command gets no confirmation without permission to get pods/proxy, or if a firewall keeps the API
+server from port 8484 of all sidecars. It then waits for the label standby and the grace period, and
+warns.
 
 If other clusters or namespaces share the lock, pause it in each of them. With permission to get
 pods/proxy, the command watches for a holder there.

@@ -194,7 +194,7 @@ null
 
 {{/*
 The configuration file of the controller, see internal/controller/config. It omits empty defaults,
-because an older controller refuses a name that it does not know.
+because the last release's controller may restart during an upgrade, and refuses an unknown name.
 */}}
 {{- define "podlease.config" -}}
 clusterName: {{ .Values.clusterName | quote }}

@@ -23,7 +23,7 @@ and 9 s for the Pod's address and the connection. The next node must serve for s
 deletes it when the new Pod is Ready (readyAfter), and it then keeps serving for the rest (stopAfter).
 So a first installation, which waits only for Ready, does not wait for DNS.
 
-If the running Pods stop sooner, as those of earlier releases do, the new Pods become Ready only after
+If the running Pods stop sooner, as under a shorter quarantine, the new Pods become Ready only after
 the whole time. Going back would restart them, so that waits until other values do: the result's
 annotations record these values. Argo CD hides the running Pods, so there they may always stop sooner.
 */}}

@@ -17,8 +17,6 @@ import (
 
 // wrapProbes makes the probes of the user's ordinary containers succeed while no command runs,
 // because any of them may need the app. While a command runs, they make the same checks as before.
-// The settings are variables, which the podlease exec of an older, pinned image ignores. It would
-// refuse flags.
 func (i *injector) wrapProbes() {
 	app := podview.ReadinessOf(i.App)
 	appStart := app.Startup()

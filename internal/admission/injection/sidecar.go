@@ -72,11 +72,9 @@ func restartRules() []corev1.ContainerRestartRule {
 	}}
 }
 
-// restartEnv returns the settings for on-loss: restart.
-// The file of orders is in /dev/shm, which the
-// containers of a Pod share, and which outlasts their restart. Unlike an emptyDir, it needs no
-// option of kubectl drain. With hostIPC it is the machine's, so the file has the Pod's UID in its
-// name.
+// restartEnv returns the settings for on-loss: restart. The file of orders is in /dev/shm, which the
+// containers of a Pod share, and which outlasts their restart. Unlike an emptyDir, it needs no option
+// of kubectl drain. With hostIPC it is the machine's, so the file has the Pod's UID in its name.
 func (i *injector) restartEnv() []corev1.EnvVar {
 	if i.Set.OnLoss != annotations.OnLossRestart {
 		return nil

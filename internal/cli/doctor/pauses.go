@@ -8,8 +8,8 @@ import (
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
-// pauses finds active Pods of paused locks. A user with an older copy of the tool, or with kubectl
-// annotate, resumes only the present Pods. The lock then works until the next rollout.
+// pauses finds active Pods of paused locks. kubectl annotate resumes only the present Pods. The lock
+// then works until the next rollout.
 func (e *examination) pauses(context.Context) (success string, err error) {
 	for i, c := range e.candidates {
 		resumed := c.Annotations[annotations.LockPaused] != "" && c.Annotations[annotations.Paused] != annotations.True

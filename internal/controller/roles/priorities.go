@@ -84,8 +84,8 @@ func priorityAnnotations(pod *corev1.Pod, reason lowering, floor int) map[string
 	return want
 }
 
-// readsLimit is false for a stored Pod whose podlease.io/priority a controller up to 0.2.0 may have
-// borrowed. The next plan gives the user's value back.
+// readsLimit is false for a stored Pod whose podlease.io/priority may have the controller's limit instead
+// of the user's value. The next plan gives the user's value back.
 func readsLimit(pod *corev1.Pod) bool {
 	status, _ := podview.ReadStatus(pod.Annotations)
 	return status.PriorityLimit
@@ -99,7 +99,7 @@ func usersAnnotation(pod *corev1.Pod) string {
 	switch {
 	case reason == "":
 		return present
-	case err != nil: // an old controller has lowered the Pod, before an upgrade
+	case err != nil: // in the format of 94a6fc4, a lowered Pod has no limit
 		limit = lowered[reason]
 	case readsLimit(pod):
 		return present

@@ -91,8 +91,7 @@ func (p *planner) proves(u update, c candidate) bool {
 // condition's lastProbeTime remembers the result.
 //
 // The kubelet's verdict may stem from the Pod's time as a standby. So it counts only after the
-// sidecar has seen each probe pass. An old sidecar, from before an upgrade or from a pinned image,
-// does not always report that.
+// sidecar has seen each probe pass. That report can be lost, so the wait for it has a limit.
 func (p *planner) passingSince(c candidate) time.Time {
 	started := c.startedAt()
 	says := c.sidecarReason()

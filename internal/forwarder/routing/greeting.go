@@ -13,7 +13,7 @@ const (
 	GreetingSize = 50
 	// Full is the answer of a forwarder that has reached its limit of connections.
 	Full = "podlease/1 limit 00000000000000000000000000000000\n"
-	// Unready is the answer of a forwarder whose app wants no new client. An older standby tries again.
+	// Unready is the answer of a forwarder whose app wants no new client.
 	Unready = "podlease/1 avoid 00000000000000000000000000000000\n"
 	// CheckPrefix begins each Greeting.Check.
 	CheckPrefix = "podlease/1 check "
@@ -35,10 +35,8 @@ func NewGreeting(term, port string) Greeting {
 	}
 }
 
-// Hurry replaces Hello if the client has waited for StateMachine.HurryAfter. During a rollout, an
-// older forwarder rejects it.
+// Hurry replaces Hello if the client has waited for StateMachine.HurryAfter.
 func (g Greeting) Hurry() string { return strings.Replace(g.Hello, "hello", "hurry", 1) }
 
 // Check asks whether the app accepts connections. No client follows, and the answer is Ready or NotYet.
-// During a rollout, an older forwarder rejects it.
 func (g Greeting) Check() string { return strings.Replace(g.Hello, "hello", "check", 1) }

@@ -64,8 +64,8 @@ func overlap(a, b string) bool {
 	return len(left)+len(right) <= 1
 }
 
-// parse reads a list of addresses. If only an older release accepts the list, parse uses the text
-// of each address as the name of its node. A Pod from before an upgrade can have such a list.
+// parse reads a list of addresses. A stored Pod can have a list that today's sidecar refuses. Its own
+// sidecar still contends, so parse then uses the text of each address as the name of its node.
 func parse(list string) (out []nodes.Node) {
 	if parsed, err := nodes.ParseList([]string{list}); err == nil {
 		return parsed

@@ -14,7 +14,7 @@ const (
 	ContainerName = "podlease" // the sidecar
 	PortName      = "podlease" // its read-only port
 	ForwarderName = "podlease-forwarder"
-	InstallerName = "podlease-install" // only stored Pods of 0.2.0 and before have it
+	InstallerName = "podlease-install" // only stored Pods have it
 	ToolDir       = "/run/podlease"
 	ToolPath      = ToolDir + "/podlease"
 )

@@ -33,8 +33,7 @@ type PodProbe struct {
 
 // Result is what podlease exec probe reports to the sidecar about one check.
 type Result struct {
-	// Container and Kind name the probe. The podlease exec of an older, pinned image leaves them
-	// empty.
+	// Container and Kind name the probe. Container is empty if --report-to comes without --container.
 	Container string
 	Kind      Kind
 	Passed    bool
@@ -45,8 +44,8 @@ type Result struct {
 // PodProbesAllowed describes the texts that ParsePodProbes accepts.
 const PodProbesAllowed = `JSON such as [{"container":"app","kind":"startup","url":"tcp://127.0.0.1:9000"}]`
 
-// ParsePodProbes reads and checks a list of probes. It ignores unknown fields, which a newer webhook
-// may write if the sidecar's image is pinned.
+// ParsePodProbes reads and checks a list of probes. It ignores unknown fields, because the chart's
+// values can pin the sidecar's image at the release before the webhook's.
 func ParsePodProbes(text string) (probes []PodProbe, err error) {
 	if err := json.Unmarshal([]byte(text), &probes); err != nil {
 		return nil, err

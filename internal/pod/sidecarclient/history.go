@@ -44,7 +44,7 @@ func (t Term) RecordedByHolder(identity string) bool {
 	return t.Holder == identity && !t.StartedEarlier
 }
 
-// History returns the terms that the sidecar remembers. An older sidecar answers 404.
+// History returns the terms that the sidecar remembers.
 func (c Client) History(ctx context.Context) (h History, err error) {
 	body, _, err := c.read(ctx, http.MethodGet, "/v1/history", http.StatusOK)
 	if err != nil {

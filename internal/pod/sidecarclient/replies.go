@@ -33,7 +33,7 @@ const CommandHeader = "Podlease-Command"
 const StartHeader = "Podlease-Start"
 
 // PermitsHeader is "true" in every reply of a sidecar that grants permits to podlease exec. The
-// guard of 0.2.0 asks for none without it.
+// guard of the last release asks for none without it.
 const PermitsHeader = "Podlease-Permits"
 
 // DeletedHeader is "true" in every reply while the Pod's deletion is certain. Apps may read it.
@@ -88,7 +88,7 @@ type Document struct {
 	Reason string `json:"reason"`
 	// Cause says why this candidate's last term has ended. It is empty while a term lasts.
 	Cause cause.Cause `json:"cause,omitempty"`
-	// Pause is set in the states paused, ran and shutting-down, except by an older sidecar.
+	// Pause is set in the states paused, ran and shutting-down.
 	Pause Pause `json:"pause,omitempty"`
 	// AsOf is when the candidate computed the reply.
 	AsOf Time `json:"asOf"`
@@ -133,8 +133,8 @@ type Checks struct {
 	Checks []Check `json:"checks"`
 	// Nodes say which node has a problem, and which. OK does not depend on them.
 	Nodes []Check `json:"nodes,omitempty"`
-	// Asked says whether an app has asked for the role since the sidecar's start. It is nil in the
-	// reply of an older sidecar.
+	// Asked says whether an app has asked for the role since the sidecar's start. It is nil if the
+	// reply does not say, as that of /livez.
 	Asked *bool `json:"asked,omitempty"`
 }
 

@@ -6,8 +6,8 @@ import (
 )
 
 // AppGODEBUG carries the app's GODEBUG past podlease exec, whose own Go runtime may exit before main
-// because of that value. Only users set it. If the webhook renamed GODEBUG, a pinned older image would
-// not give the value back to the app.
+// because of that value. Only users set it, because GODEBUG may come from the app's image, which
+// the webhook cannot read.
 const AppGODEBUG = "PODLEASE_APP_GODEBUG"
 
 // ForApp returns the environment of the app's command or probe: AppGODEBUG replaces GODEBUG, unless

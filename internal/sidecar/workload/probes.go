@@ -109,8 +109,7 @@ func (p *Probes) Report(r probe.Result) {
 	for i := range p.entries {
 		e := &p.entries[i]
 		named := r.Container == e.Container && r.Kind == e.Kind
-		// The podlease exec of an older, pinned image names no probe. Its result counts for each one that
-		// the sidecar cannot run.
+		// A result without --container names no probe. It counts for each one that the sidecar cannot run.
 		implied := r.Container == "" && e.check == nil
 		if named || implied {
 			p.record(e, r.Passed)

@@ -139,7 +139,7 @@ func TestAStandbysContainerFailsOnlyIfItHasPassedWithoutTheCommand(t *testing.T)
 	})
 }
 
-func TestAnOlderToolReportsForEachProbeWithoutAnAddress(t *testing.T) {
+func TestAResultWithoutAContainerCountsForEachProbeWithoutAnAddress(t *testing.T) {
 	withProbes(t, []probe.PodProbe{appStartup, webReady}, func(p *probedPod) {
 		p.begin("first")
 		p.report(probe.PodProbe{}, true, time.Second)
