@@ -1,9 +1,8 @@
 package advice
 
 import (
-	"slices"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -13,19 +12,22 @@ import (
 // restoreLabel marks each object that Velero restores.
 const restoreLabel = "velero.io/restore-name"
 
-// refuses reports whether the cluster's write is refused for a finding of r with the severity
-// [Ambiguity]. The write must bring the finding's subject. So a stored workload can be changed, and
-// can return to a revision that lacks the remedy.
-func (r row) refuses(f podplan.Finding, c Cluster) bool {
+// refusing returns a function that reports whether the cluster's write is refused for a subject of r.
+// The write must bring an [Ambiguity]. So a stored workload can be changed, and can return to a
+// revision that lacks the remedy.
+func (r row) refusing(c Cluster) func(subject string) bool {
 	written, stored := c.Write.Written, c.Write.Stored
-	switch {
-	case written.Object == nil, written.isRecovered():
-		return false
-	case stored.Object == nil:
-		return true
+	if r.Severity != Ambiguity || written.Object == nil || written.isRecovered() {
+		return func(string) bool { return false }
 	}
-	c.Write = Write{}
-	return !slices.ContainsFunc(r.check(stored, c), func(old podplan.Finding) bool { return old.Subject == f.Subject })
+	had := sets.New[string]()
+	if stored.Object != nil {
+		c.Write = Write{}
+		for _, f := range r.check(stored, c) {
+			had.Insert(f.Subject)
+		}
+	}
+	return func(subject string) bool { return !had.Has(subject) }
 }
 
 // Ambiguous returns the parts that podlease.io/accept must name, whether or not it does.

@@ -76,12 +76,13 @@ func (w Workload) Findings(c Cluster, audience Audience) (out []Finding) {
 		if r.check == nil || r.Audience&audience == 0 || r.stage > reached {
 			continue
 		}
+		refuses := r.refusing(c)
 		for _, f := range r.check(w, c) {
 			if f.Settled || slices.Contains(accepted, f.Subject) || !insertNew(said, f.String()) {
 				continue
 			}
 			rated := r.rate(f)
-			if rated.Severity == Ambiguity && r.refuses(f, c) {
+			if refuses(f.Subject) {
 				rated.Severity = Refusal
 			}
 			out = append(out, rated)

@@ -45,28 +45,30 @@ func (w Workload) lacks(key string) bool {
 	return !has && !declines && (key == annotations.Mode || w.WantsSidecar())
 }
 
+// mostIgnoredKeys bounds the work for a review with thousands of misspelled keys.
+const mostIgnoredKeys = 20
+
 // ignoredKeys finds a decisive key that is misspelled, or is no annotation of the Pod template.
 func (w Workload) ignoredKeys(c Cluster) (out []podplan.Finding) {
+	keys := decisiveKeys
+	if !w.WantsSidecar() && w.Mode == "" { // then the other keys have no effect in any place
+		keys = []string{annotations.Mode}
+	}
 	right := w.Path.Child("metadata", "annotations")
 	for _, p := range w.places() {
 		for _, name := range slices.Sorted(maps.Keys(p.keys)) {
-			n := slices.IndexFunc(decisiveKeys, func(key string) bool { return podsettings.Means(name, key) })
-			if n < 0 || name == c.roleLabel() {
-				continue
+			if len(out) == mostIgnoredKeys {
+				return out
 			}
-			key := decisiveKeys[n]
-			at := p.path.Key(name).String()
-			if at == right.Key(key).String() {
+			key, at := podsettings.Meant(name, keys...), p.path.Key(name).String()
+			if key == "" || name == c.roleLabel() || at == right.Key(key).String() {
 				continue
 			}
 			remedy := fmt.Sprintf("write it as %s under %s", key, right)
 			if name == key {
 				remedy = fmt.Sprintf("put it under %s", right)
 			}
-			// Without the sidecar, a key of the lock or the app has no effect in any place.
-			if w.WantsSidecar() || w.Mode != "" || key == annotations.Mode {
-				out = append(out, about(at, !w.lacks(key), found(remedy, "%s has no effect in %s", name, p.path))...)
-			}
+			out = append(out, about(at, !w.lacks(key), found(remedy, "%s has no effect in %s", name, p.path))...)
 		}
 	}
 	return out

@@ -51,18 +51,20 @@ podlease refuses a write of a workload if work could be doubled or lost.
 
 | the write | add or change |
 | --- | --- |
-| removes the sidecar from a 'worker' or 'server', and leaves several Pods | scale to 1 first, or set 'inject: "false"' |
-| has the mode, the lock or 'app-container' in the wrong place, or misspells its key | the right key, on the Pod template |
+| leaves several Pods of a 'worker' or 'server' without the sidecar | scale to 1 first, or set 'inject: "false"' |
+| misplaces or misspells the key 'mode', 'lock' or 'app-container' | the right key, on the Pod template |
 | leaves open which container gets 'podlease exec' | 'app-container' |
-| gives a CronJob the lock of one with another command, arguments, variables or image | the mode 'worker', or 'run-id: schedule' on each true copy |
+| gives a CronJob the lock of [another job](../cron.md) | the mode 'worker', or 'run-id: schedule' on each true copy |
 | gives workloads of two kinds one default lock | 'lock': the present name for a replacement, otherwise a new one |
 | has standbys and 'volumeClaimTemplates' | a shared claim, or 'accept: volume/NAME' |
-| has standbys, even if only in a rollout, and a hook of the app that does more than sleep | 'stop-signal' or the command instead, or 'accept: hook/preStop' or 'hook/postStart' |
+| has standbys, and a 'preStop' hook that does more than sleep | 'stop-signal', the command, or 'accept: hook/preStop' |
+| has standbys, and such a 'postStart' hook | that step in the command, or 'accept: hook/postStart' |
 | is a CronJob with 'lock' and an ordinary init container | that step in the command, or 'accept: container/NAME' |
-| forwards a port of a Service with 'externalTrafficPolicy: Local' | [readiness gating](../recipes.md#a-readiness-gated-singleton), or 'accept: service/NAME' |
-| raises 'replicas' while Kubernetes would add a Pod without podlease | the mode first, and the replicas after its rollout |
+| forwards a port of a Service with 'externalTrafficPolicy: Local' | readiness gating, or 'accept: service/NAME' |
+| raises 'replicas' while Kubernetes would add an old Pod | the mode first, and the replicas after its rollout |
 | has readiness gating, and new Pods that wait for old ones | the gating in a second apply, or 'Recreate' |
 
+- A standby counts even if it exists only in a rollout. Only the hooks of the app's container count.
 - podlease refuses only the write that brings the cause. A stored workload gets a warning, also from
   'podlease doctor'. You can still update it, scale it, and undo a remedy. A write that adds the
   first standby brings each hook and volume.

@@ -16,15 +16,19 @@ var punctuation = regexp.MustCompile(`\.[a-z0-9.]+/|[^a-z]`)
 
 func letters(key string) string { return punctuation.ReplaceAllString(strings.ToLower(key), "") }
 
-// Means reports whether a name is the key, or a misspelling of it, such as podlease/mode. No other
-// key of podlease may be more similar.
-func Means(name, key string) bool {
+// Meant returns the one of the keys that a name is or misspells, as podlease/mode does, or an empty
+// string. No other key of podlease may be more similar.
+func Meant(name string, keys ...string) string {
 	if len(name) > maxKey {
-		return false
+		return ""
 	}
 	written := letters(name)
-	typos := levenshtein.ComputeDistance(written, letters(key))
-	return typos <= mostTypos && !slices.ContainsFunc(table, func(k Key) bool {
-		return levenshtein.ComputeDistance(written, letters(k.Name)) < typos
-	})
+	for _, key := range keys {
+		typos := levenshtein.ComputeDistance(written, letters(key))
+		isNearer := func(k Key) bool { return levenshtein.ComputeDistance(written, letters(k.Name)) < typos }
+		if typos <= mostTypos && !slices.ContainsFunc(table, isNearer) {
+			return key
+		}
+	}
+	return ""
 }

@@ -25,3 +25,16 @@ func TestUnknownKeysCostLittle(t *testing.T) {
 		}
 	}
 }
+
+func TestNoKnownOrForeignKeyIsAMisspelling(t *testing.T) {
+	names := []string{"release/mode", "example.com/mode", "mode", "podlease", "podlease/role", "podlease.io/owner"}
+	for _, k := range podsettings.Keys() {
+		names = append(names, k.Name)
+	}
+	for _, name := range names {
+		got := podsettings.Meant(name, annotations.Mode, annotations.Lock, annotations.AppContainer)
+		if got != "" && got != name {
+			t.Errorf("%s counts as a misspelling of %s", name, got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package admission_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
@@ -38,7 +39,7 @@ func orders(kind string) draft {
 func worker(kind string) draft { return orders(kind).keys("mode: worker") }
 
 func (d draft) with(patch string) draft {
-	return draft{d.kind, append(d.patches[:len(d.patches):len(d.patches)], patch)}
+	return draft{d.kind, append(slices.Clip(d.patches), patch)}
 }
 
 func (d draft) meta(fields string) draft { return d.with("metadata: {" + fields + "}") }
