@@ -2,7 +2,6 @@ package redisusers
 
 import (
 	"context"
-	_ "embed" // for the script
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	_ "embed" // for the script
 )
 
 const (

@@ -42,7 +42,7 @@ var _ = Describe("The settings of the nodes", func() {
 
 	It("say after a refused login whether the password was trimmed", func(ctx SpecContext) {
 		server := redistest.Start(GinkgoTB(), redistest.WithPassword("secret"))
-		for content, trimmed := range map[string]bool{"wrong": false, " wrong ": true, "\ufeffwrong": true} {
+		for content, trimmed := range map[string]bool{"wrong": false, "wrong\r\n": true, "\ufeffwrong": true} {
 			for _, command := range [][]string{{"status"}, {"doctor"}, {"exec", "--lock=l", "--wait=20s"}} {
 				args := append(command, redisFlag(server), "--password-file="+file(content))
 				if command[0] == "exec" {

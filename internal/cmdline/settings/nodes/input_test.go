@@ -37,6 +37,8 @@ func TestListsAsPeopleTypeThem(t *testing.T) {
 		"a:1,\r\nb:1\r\n\r\nc:1,\r\n":         "a:1|b:1|c:1",
 		"\ufeffa:1,b:1,\ufeffc:1":             "a:1|b:1|c:1",
 		"\xff\xfea\x00:\x001\x00\r\x00\n\x00": "a:1",
+		"\xff\xfea:1\r\nb:1\r":                "a:1|b:1",
+		"\xfe\xffa:1":                         "a:1",
 		"valkey://a:1 valkeys://valkey:1":     "redis://a:1|rediss://valkey:1",
 		"unix:///my dir/a unix:///b c:1":      "unix:///my dir/a|unix:///b|c:1",
 	} {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/podlease/podlease/internal/base/redact"
-	"github.com/podlease/podlease/internal/base/textfile"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
@@ -29,7 +28,7 @@ type Node struct {
 func ParseList(texts []string) ([]Node, error) {
 	var entries []string
 	for _, text := range texts {
-		for part := range strings.SplitSeq(strings.TrimSuffix(textfile.Decode(text), ","), ",") {
+		for part := range strings.SplitSeq(strings.TrimSuffix(withoutMarks(text), ","), ",") {
 			entries = append(entries, splitAtSpaces(strings.TrimSpace(part))...)
 		}
 	}
@@ -52,6 +51,12 @@ func ParseList(texts []string) ([]Node, error) {
 	}
 	return nodes, nil
 }
+
+// marks are what a file's encoding leaves in a flag, as in --redis "$(cat nodes)". The shell drops the
+// zero bytes of UTF-16, so no decoder could read that text.
+var marks = strings.NewReplacer("\ufeff", "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "")
+
+func withoutMarks(text string) string { return strings.TrimSpace(marks.Replace(text)) }
 
 var (
 	spacedWord = regexp.MustCompile(`\s*\S+`)

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/podlease/podlease/internal/base/redact"
-	"github.com/podlease/podlease/internal/base/textfile"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -35,7 +34,7 @@ func (p *perNode) complete(f *settings.Flags, nodes []Node) (warnings []string, 
 	p.shared = ""
 	p.own = map[string]string{}
 	for _, text := range p.given {
-		if clean := textfile.Decode(text); beginsWithNode(clean, nodes) {
+		if clean := withoutMarks(text); beginsWithNode(clean, nodes) {
 			if err := p.assign(f, clean, nodes); err != nil {
 				return nil, err
 			}
