@@ -1,6 +1,7 @@
 package injection_test
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -28,12 +29,12 @@ func TestAStoredPodIsInjectedAgain(t *testing.T) {
 
 // The sidecar of ee6a250 would ignore podlease.io/conflict, and leave the app running under on-loss: restart.
 func TestAnImageThatIgnoresConflictsRefusesItsFlags(t *testing.T) {
-	help := string(stored.Read(t, "ee6a250/sidecar-help.txt"))
+	known := regexp.MustCompile(`--[a-z-]+`).FindAllString(string(stored.Read(t, "ee6a250/sidecar-help.txt")), -1)
 	unknown := func(arg string) bool {
 		flag, _, _ := strings.Cut(arg, "=")
-		return !slices.Contains(strings.Fields(help), flag)
+		return !slices.Contains(known, flag)
 	}
-	if unknown("--lock") {
+	if unknown("--require-command") {
 		t.Fatal("the test cannot read the help")
 	}
 	for _, onLoss := range []string{"none", annotations.OnLossExec, annotations.OnLossRestart} {
