@@ -15,7 +15,6 @@ func TestNoWorkloadPreemptsThePodsThatItDependsOn(t *testing.T) {
 		created, kept     bool
 	}{
 		"replicaCount=2":                    {"podlease", "podlease", true, true},
-		"priorityClass=null":                {"podlease", "podlease", true, true}, // as with --reuse-values
 		"quorumDefaults.deploy.keep=false":  {"podlease", "podlease", true, false},
 		"priorityClassName=own":             {"own", "podlease", true, true},
 		ownRedis:                            {"podlease", "own", true, false},

@@ -3,6 +3,8 @@ package tool_test
 import (
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
+
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
@@ -10,7 +12,9 @@ import (
 var _ = It("KIND/NAME names a workload, unless it already names a lock", func(ctx SpecContext) {
 	ns := newNamespace(ctx, "kinds")
 	onMachine := func(p *corev1.Pod) { p.Spec.NodeName = "machine-1" }
-	pod{ns, "web", "web-a", "active", answersAs("active", ""), onMachine}.create(ctx)
+	active := answersAs("active", "")
+	active.history = &sidecarclient.History{}
+	pod{ns, "web", "web-a", "active", active, onMachine}.create(ctx)
 	Expect(podlease(ctx, "status", "-n", ns, "deployment/web").stdout).
 		To(MatchRegexp(`^LOCK kinds/web: .*on machine machine-1`))
 	Expect(podlease(ctx, "history", "-n", ns, "deploy/web").stdout).To(HavePrefix("LOCK kinds/web"))

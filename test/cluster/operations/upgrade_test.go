@@ -3,8 +3,11 @@ package operations_test
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"testing"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/lease/cause"
@@ -57,6 +60,8 @@ func (r *run) upgradeAndReturn(today *cluster, flags ...string) {
 	r.Expect(r.podlease("pause", halted.Name)).Error().NotTo(HaveOccurred())
 	paused := boottime.Now()
 	released := r.revision()
+	r.scale(ranked, 4)
+	r.settle(ranked)
 
 	for _, flag := range flags {
 		r.changeAndRestart(func() {
@@ -79,7 +84,7 @@ func (r *run) upgradeAndReturn(today *cluster, flags ...string) {
 
 // changeAndRestart changes podlease while a standby is lowered. That must end no term, and fail no request.
 func (r *run) changeAndRestart(change func()) {
-	_, standby := r.holderAndStandby(ranked)
+	standby := r.spareStandby(ranked)
 	annotations := func() map[string]string { return r.view.Load().named(r.namespace, standby.Name)[0].Annotations }
 	const lowered, priority = "podlease.io/lowered", "podlease.io/priority"
 	uncordon := r.cordon(standby.Spec.NodeName)
@@ -101,6 +106,18 @@ func (r *run) changeAndRestart(change func()) {
 		r.rollOut(w)
 	}
 	r.settle(ranked, server)
+}
+
+// spareStandby returns a standby that a cordon lowers: the holder and another standby run on other machines.
+func (r *run) spareStandby(w workload) corev1.Pod {
+	holder, _ := r.writer(w)
+	pods := r.view.Load().named(r.namespace, w.Name)
+	i := slices.IndexFunc(pods, func(spare corev1.Pod) bool {
+		elsewhere := func(p corev1.Pod) bool { return p.Name != holder.Name && p.Spec.NodeName != spare.Spec.NodeName }
+		return spare.Spec.NodeName != holder.Spec.NodeName && slices.ContainsFunc(pods, elsewhere)
+	})
+	r.Expect(i).NotTo(Equal(-1), "the scheduler has put all standbys on one machine")
+	return pods[i]
 }
 
 // revision returns the number of the installed revision of the chart.
