@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -87,7 +88,8 @@ func (r *run) changeAndRestart(change func()) {
 	standby := r.spareStandby(ranked)
 	annotations := func() map[string]string { return r.view.Load().named(r.namespace, standby.Name)[0].Annotations }
 	const lowered, priority = "podlease.io/lowered", "podlease.io/priority"
-	uncordon := r.cordon(standby.Spec.NodeName)
+	uncordon := sync.OnceFunc(r.cordon(standby.Spec.NodeName))
+	defer uncordon()
 	r.settle(ranked, server)
 	r.Expect(annotations()).To(HaveKey(lowered))
 
