@@ -139,6 +139,11 @@ func (node *nodeView) releaseOf(token string) int {
 	return slices.IndexFunc(node.releases, func(r pendingRelease) bool { return r.token == token })
 }
 
+// releaseHasFailed reports whether the node may still hold an old token, although it was asked to delete it.
+func (node *nodeView) releaseHasFailed() bool {
+	return slices.ContainsFunc(node.releases, func(r pendingRelease) bool { return r.err != nil })
+}
+
 // releasedAtQuorum reports whether a quorum no longer has a released token, or whether each node
 // has answered or failed.
 func (m *lockStateMachine) releasedAtQuorum(token string) bool {

@@ -17,7 +17,8 @@ import (
 // vote of a node that is still connecting, TryAcquire waits for that node and repeats the attempt.
 func (l *Locker) TryAcquire(ctx context.Context, lock string) (*Lease, error) {
 	connecting := l.connecting()
-	lease, err := l.NewContender(lock).acquire(ctx, eventTry)
+	c := l.NewContender(lock) // one for all attempts: another would take their keys for a holder's
+	lease, err := c.acquire(ctx, eventTry)
 	if !errors.Is(err, ErrNoQuorum) {
 		return lease, err
 	}
@@ -26,7 +27,7 @@ func (l *Locker) TryAcquire(ctx context.Context, lock string) (*Lease, error) {
 	for i := 0; i < len(connecting) && errors.Is(err, ErrNoQuorum); i++ {
 		select {
 		case <-ended:
-			lease, err = l.NewContender(lock).acquire(ctx, eventTry)
+			lease, err = c.acquire(ctx, eventTry)
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
 		case <-l.ctx.Done():
