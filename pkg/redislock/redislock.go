@@ -7,7 +7,6 @@ package redislock
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"os"
 	"time"
 
@@ -19,9 +18,8 @@ import (
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
-// Off turns off the Quarantine or the StopBudget in the options of [Open], where 0 means the
-// default. Without a quarantine, a lock can have two holders after nodes have restarted.
-const Off = time.Duration(math.MinInt64)
+// Off is [redlock.Off]. In the options of [Open], 0 means the default.
+const Off = redlock.Off
 
 // Open returns a Locker on independent Redis servers. [redisnode.ParseAddress] describes the
 // addresses. Open does not wait for the servers. The Locker's Close closes the connections.
@@ -123,6 +121,8 @@ func withDefaults(opt redlock.Options) (redlock.Options, error) {
 	for s, field := range fields {
 		*field = times.Of(s)
 	}
+	opt.StopBudget = cmp.Or(opt.StopBudget, Off)
+	opt.Quarantine = cmp.Or(opt.Quarantine, Off)
 	opt.KeyPrefix = cmp.Or(opt.KeyPrefix, naming.KeyPrefix)
 	opt.Identity = cmp.Or(opt.Identity, naming.Identity(os.Getenv("POD_NAMESPACE"), os.Getenv("POD_NAME")))
 	opt.CloseNodes = true

@@ -3,11 +3,14 @@ package redlock
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/lease/inmemory"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/lease/timing"
 )
@@ -16,8 +19,16 @@ import (
 // the resolution of the nodes' clocks.
 const MinTTL = timing.MinTTL
 
+// Off turns off the Quarantine or the StopBudget in [Options]. Without a quarantine, a lock can have two
+// holders after nodes have restarted. Without a stop budget, the work has no time to stop after a loss.
+const Off = time.Duration(math.MinInt64)
+
+// NoPrefix is the KeyPrefix of keys that begin with the lock's name. Such a Locker does not exclude a
+// sidecar, which always has a prefix.
+const NoPrefix = "\x00"
+
 // Options configure a Locker. The comments describe what [New] does with a zero value.
-// [github.com/podlease/podlease/pkg/redislock.Open] has safer defaults.
+// [github.com/podlease/podlease/pkg/redislock.Open] has more defaults.
 type Options struct {
 	// TTL is how long a lease lasts without renewal, at least MinTTL.
 	TTL time.Duration
@@ -30,7 +41,7 @@ type Options struct {
 	// 500 ms) and at most TTL/10.
 	NodeTimeout time.Duration
 	// Quarantine is how long a node must be up before it grants a new lease. It must cover the
-	// longest TTL of any candidate of the lock. 0 is safe only with nodes that never lose a key.
+	// longest TTL of any candidate of the lock. Off is safe only with nodes that never lose a key.
 	Quarantine time.Duration
 	// KeyPrefix begins the names of all keys and channels.
 	KeyPrefix string
@@ -106,18 +117,22 @@ type Locker struct {
 // New returns a Locker for a list of nodes. The quorum is a majority of this list, even if nodes
 // fail. An error names the invalid option, its value and the allowed values.
 //
-// Prefer [github.com/podlease/podlease/pkg/redislock.Open], because the defaults of New have risks:
-//
-//   - Without a Quarantine, a lock can have two holders after a majority of the nodes has restarted.
-//   - Without the KeyPrefix "podlease:", a program and a sidecar can both hold a lock of one name.
-//   - Without a StopBudget, the work has no time to stop after the lease is lost.
+// You must choose the Quarantine, the StopBudget and the KeyPrefix, or turn them off by name. Only on the
+// nodes of redlocktest may they be zero. [github.com/podlease/podlease/pkg/redislock.Open] has defaults.
 func New(nodes []Node, opt Options) (*Locker, error) {
 	names := make([]string, len(nodes))
 	for i, n := range nodes {
 		names[i] = n.Name()
 	}
+	unset := opt.unset()
+	opt = opt.withoutNames()
 	if err := opt.validate(names); err != nil {
 		return nil, fmt.Errorf("redlock: %w", err)
+	}
+	if len(unset) > 0 && slices.ContainsFunc(nodes, func(n Node) bool { return !inmemory.Is(n) }) {
+		return nil, fmt.Errorf("redlock: the options lack %s, so a lock could have two holders: use redislock.Open, which "+
+			"has safe defaults, or set them; redlock.Off turns a time off, and redlock.NoPrefix keeps the keys of a "+
+			"program that has had no prefix", strings.Join(unset, ", "))
 	}
 	opt = opt.withDefaults()
 	l := &Locker{
@@ -127,6 +142,34 @@ func New(nodes []Node, opt Options) (*Locker, error) {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.idle.L = &l.mu
 	return l, nil
+}
+
+// unset names the options whose zero value is unsafe on real servers.
+func (o Options) unset() (names []string) {
+	if o.Quarantine == 0 {
+		names = append(names, "Quarantine")
+	}
+	if o.StopBudget == 0 {
+		names = append(names, "StopBudget")
+	}
+	if o.KeyPrefix == "" {
+		names = append(names, "KeyPrefix")
+	}
+	return names
+}
+
+// withoutNames replaces Off and NoPrefix by the zero values that they stand for.
+func (o Options) withoutNames() Options {
+	if o.Quarantine == Off {
+		o.Quarantine = 0
+	}
+	if o.StopBudget == Off {
+		o.StopBudget = 0
+	}
+	if o.KeyPrefix == NoPrefix {
+		o.KeyPrefix = ""
+	}
+	return o
 }
 
 // givenTimes returns the times that the caller has chosen. It leaves out a 0 that means the default.
@@ -177,7 +220,7 @@ func (o Options) validate(names []string) error {
 	return nil
 }
 
-// Options returns the options with their defaults filled in.
+// Options returns the options with their defaults filled in. Each one that is turned off is zero.
 func (l *Locker) Options() Options { return l.opt }
 
 // Now reads Options.Clock.

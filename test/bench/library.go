@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,9 +101,9 @@ func newLocker(r *resources, servers []*redistest.Server, opt redlock.Options) *
 func newLockerThrough(
 	r *resources, servers []*redistest.Server, through network, opt redlock.Options,
 ) *redlock.Locker {
-	if opt.KeyPrefix == "" {
-		opt.KeyPrefix = "podlease:"
-	}
+	opt.KeyPrefix = cmp.Or(opt.KeyPrefix, "podlease:")
+	opt.Quarantine = cmp.Or(opt.Quarantine, redlock.Off)
+	opt.StopBudget = cmp.Or(opt.StopBudget, redlock.Off)
 	nodes := openNodes(r, servers, through, func(address string) (redlock.Node, error) {
 		return redisnode.New(redisnode.Config{Address: address})
 	})

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"strings"
@@ -81,7 +82,9 @@ func start(pod *corev1.Pod, dir string) error {
 		return err
 	}
 	defer node.Close()
-	locker, err := redlock.New([]redlock.Node{node}, nodes.Options(cfg.Lease, cfg.Identity.Name))
+	opt := nodes.Options(cfg.Lease, cfg.Identity.Name)
+	opt.Quarantine, opt.StopBudget = cmp.Or(opt.Quarantine, redlock.Off), cmp.Or(opt.StopBudget, redlock.Off)
+	locker, err := redlock.New([]redlock.Node{node}, opt)
 	if err == nil {
 		locker.Close()
 	}

@@ -1,6 +1,7 @@
 package behaviour
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -53,6 +54,9 @@ func NewLocker(servers []*redistest.Server, nodeTimeout time.Duration, opt redlo
 		DeferCleanup(node.Close)
 		nodes[i] = node
 	}
+	opt.Quarantine = cmp.Or(opt.Quarantine, redlock.Off)
+	opt.StopBudget = cmp.Or(opt.StopBudget, redlock.Off)
+	opt.KeyPrefix = cmp.Or(opt.KeyPrefix, redlock.NoPrefix)
 	locker, err := redlock.New(nodes, opt)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(locker.Close)

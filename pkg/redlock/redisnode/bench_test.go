@@ -94,7 +94,10 @@ func BenchmarkAcquire(b *testing.B) {
 	}
 	var lockers [2]*redlock.Locker
 	for k := range lockers {
-		locker, err := redlock.New(nodes[k], redlock.Options{TTL: time.Minute, NodeTimeout: time.Second})
+		locker, err := redlock.New(nodes[k], redlock.Options{
+			TTL: time.Minute, NodeTimeout: time.Second,
+			Quarantine: redlock.Off, StopBudget: redlock.Off, KeyPrefix: redlock.NoPrefix,
+		})
 		if err != nil {
 			b.Fatal(err)
 		}

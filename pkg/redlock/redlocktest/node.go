@@ -7,11 +7,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/inmemory"
 	"github.com/podlease/podlease/pkg/redlock"
 )
 
+// mark lets redlock.New accept options that would be unsafe on a real server.
+type mark = inmemory.Mark
+
 // Node is one client's connection to a server: a redlock.Node.
 type Node struct {
+	mark
 	server *Server
 
 	mu          sync.Mutex

@@ -227,7 +227,7 @@ func (p *redisPod) hold(node redisnode.Config) (next func()) {
 	renewals := make(chan redlock.Result)
 	locker, err := redlock.New([]redlock.Node{n}, redlock.Options{
 		TTL: 100 * patience, RenewInterval: 50 * time.Millisecond, NodeTimeout: patience, KeyPrefix: "podlease:",
-		Identity: "holder",
+		Identity: "holder", Quarantine: redlock.Off, StopBudget: redlock.Off,
 		OnRound: func(r redlock.Round) {
 			select {
 			case renewals <- r.Result:

@@ -7,6 +7,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/redistest"
 
 	// hack/bench-commit gives the other commit this module path.
+	"github.com/podlease/othercommit/pkg/redislock"
 	"github.com/podlease/othercommit/pkg/redlock"
 	"github.com/podlease/othercommit/pkg/redlock/redisnode"
 )
@@ -26,7 +27,12 @@ func otherCommit(
 		return redisnode.New(redisnode.Config{Address: address})
 	})
 	opt.KeyPrefix, opt.Identity = "podlease:", newIdentity()
+	// Earlier commits know only 0 for "off", which later ones refuse.
 	locker, err := redlock.New(nodes, opt)
+	if err != nil {
+		opt.Quarantine, opt.StopBudget = redislock.Off, redislock.Off
+		locker, err = redlock.New(nodes, opt)
+	}
 	if err != nil {
 		r.Fatalf("create a locker: %w", err)
 	}
