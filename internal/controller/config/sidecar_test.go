@@ -104,7 +104,7 @@ func rarely[T any](r *rand.Rand, usual T, values ...T) T {
 // samples are values near the limits of any key.
 var samples = strings.Fields(`0 0s 1ns 500us 999us 1ms 20ms 499ms 500ms 1s 2.4s 3.5s 3.7s +10s 30s 30.001s 1m 24h -1s
 	-101 -100 -08 -010 +1 100 101 0x10 1024 08484 65534 65535 16Mi 999999999Gi auto off forever default app /start
-	http http:9080 http:8484 http:9080:9081
+	http http:9080 http:8484 http:9080:9081 hook/preStop
 	shop/a shop/a/b shop/. shop//a _shared/a http://127.0.0.1:80 https://[::1]:1/a?b#c HTTP://localhost:80/%20
 	http://u:p@127.0.0.1:80/ tcp://127.0.0.1:80 tcp://127.0.0.1:80/a tcp://127.0.0.1:80?a tcp://127.0.0.1:80#a`)
 
