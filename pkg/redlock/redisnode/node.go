@@ -47,7 +47,7 @@ const maxQueue = 4096
 type Config struct {
 	// Address says how to reach the server, in a form that [ParseAddress] accepts:
 	// host:port, redis://[user@]host:port[/db], rediss://… or unix:///path. In a Pod, the node
-	// looks up a host that ends in .svc with the cluster's domain first, unless Dial is set.
+	// looks up a host that ends in .svc only with the cluster's domain, unless Dial is set.
 	Address string
 	// Name identifies the node in messages and metrics. The default is the address without
 	// its user.

@@ -208,7 +208,6 @@ var _ = Describe("With TLS, a node", func() {
 		},
 			Entry("in any DNS", "redis.test", dnstest.Ignore, dnstest.Resolve),
 			Entry("in a cluster whose outside DNS is silent", service, dnstest.Resolve, dnstest.Ignore),
-			Entry("outside the cluster, but ends in .svc", service, dnstest.Deny, dnstest.Resolve),
 		)
 	},
 		Entry("for a reply", func() {
