@@ -25,8 +25,9 @@ const (
 // Hello. The active Pod answers Ready when it has connected to its app.
 type Greeting struct{ Hello, Ready string }
 
-// NewGreeting returns the lines for one port in one term. A term's name is random, so the lines
-// match no other lock. The hash keeps a writer of the address from choosing what a standby sends.
+// NewGreeting returns the lines for one port in one term. Forwarders know a term by a secret name
+// that the holder publishes only on the nodes, so the lines match no other lock, and a client cannot
+// guess them. The hash keeps a writer of the address from choosing what a standby sends.
 func NewGreeting(term, port string) Greeting {
 	sum := sha256.Sum256([]byte(port + " " + term))
 	return Greeting{

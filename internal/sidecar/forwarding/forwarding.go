@@ -6,7 +6,10 @@ package forwarding
 import (
 	"cmp"
 	"context"
+	"crypto/hmac"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"net"
 	"net/netip"
@@ -250,7 +253,8 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 	var address string
 	if u.Term != "" { // also while requests finish, so that the forwarder sees the standbys' waiting clients
 		lock = f.cfg.Lock
-		address = formatHolder(protocol.Holder{IP: f.cfg.PodIP, Term: u.Term, Secret: f.secret})
+		u.Order.Permit.Term = f.privateName(u.Term)
+		address = formatHolder(protocol.Holder{IP: f.cfg.PodIP, Term: u.Order.Permit.Term, Secret: f.secret})
 		u.Order.Permit.Secret = f.secret
 		u.Order.Former = f.directory.former
 	}
@@ -262,6 +266,14 @@ func (f *Forwarder) update(candidate Candidate) time.Duration {
 	f.directory.follow(lock)
 	f.directory.publish(address)
 	return min(u.Next-now, f.directory.refresh(now, readInterval))
+}
+
+// privateName returns the name under which forwarders know a term. Their greeting follows from it, so
+// it must differ from the term's own name, which each client of the sidecar can read.
+func (f *Forwarder) privateName(term string) string {
+	mac := hmac.New(sha256.New, []byte(f.secret))
+	mac.Write([]byte(term))
+	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
 func (f *Forwarder) facts(candidate Candidate) Facts {

@@ -100,10 +100,13 @@ var _ = Describe("The address of the active Pod", func() {
 		expectRest(connect(standby), firstIP)
 		doc, err := active.Sidecar.Leadership(ctx)
 		Expect(err).NotTo(HaveOccurred())
-		right, peerPort := routing.NewGreeting(doc.Term, "http"), active.Addr(workload.Port.Peer)
+		published := strings.Fields(node.Client().Get(ctx, addressKey).Val())
+		Expect(published).To(HaveLen(3))
+		right, peerPort := routing.NewGreeting(published[1], "http"), active.Addr(workload.Port.Peer)
 		expectReset(send(connectTo(standby.Addr(workload.Port.Peer)), right.Hello))
 		for _, wrong := range []string{
-			routing.NewGreeting("another term", "http").Hello, routing.NewGreeting(doc.Term, "mqtt").Hello,
+			routing.NewGreeting(doc.Term, "http").Hello, // each client of the sidecar can read this name of the term
+			routing.NewGreeting("another term", "http").Hello, routing.NewGreeting(published[1], "mqtt").Hello,
 			strings.Repeat("GET / HTTP/1.1\r\n", 10), right.Hello[:10],
 		} {
 			expectReset(send(connectTo(peerPort), wrong))
