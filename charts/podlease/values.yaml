@@ -144,7 +144,7 @@ quorums:
 
 # Defaults for each quorum.
 quorumDefaults:
-  # -- Your own Redis nodes, as host:port or URL. The default port is 6379.
+  # -- Your own Redis nodes: `rediss://host:port` with TLS, or `redis://host:port` without. Without a Secret, `host:port` is enough. The default port is 6379.
   nodes: []
   # -- The former `nodes`, if they name the same servers by other addresses. Old and new Pods may then run together.
   sameAs: []
@@ -156,7 +156,7 @@ quorumDefaults:
   username: ""
   # -- Prefix of all keys on the nodes, from the characters `A-Z a-z 0-9 . _ : / -`. Empty: `podlease:`.
   keyPrefix: ""
-  # -- Namespaces that may use the quorum: a list of names, or a label selector. Default: all namespaces.
+  # -- Namespaces that may use the quorum: a list of names, a label selector, or `all`. Empty means all, but the chart refuses that with `secretName` and `copySecret`.
   namespaces: []
   # -- Give new sidecars port 6379 of deployed nodes, in spite of `deploy.tls.enabled`. Set it while you turn TLS on, until all Redis Pods have the new port.
   deferTLS: false

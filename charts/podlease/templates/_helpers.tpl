@@ -97,7 +97,9 @@
 {{- if not (or $enabled $q.nodes) -}}
 {{- fail (printf "quorums.%s: give nodes, or set deploy.enabled=true" $name) -}}
 {{- end -}}
-{{- if $enabled -}}
+{{- if not $enabled -}}
+{{- include "podlease.checkCredentials" (list $name $q) -}}
+{{- else -}}
 {{- if $q.secretName -}}
 {{- fail (printf "quorums.%s.secretName: remove it: the credentials of deployed nodes are made by the controller" $name) -}}
 {{- end -}}
@@ -134,6 +136,25 @@
 {{- toJson $out -}}
 {{- end -}}
 
+{{/*
+Stops unless the user has chosen how the password of their own nodes travels, and which namespaces get
+it. No default would be both safe and right for all servers. Arguments: (list $quorumName $quorum).
+*/}}
+{{- define "podlease.checkCredentials" -}}
+{{- $name := index . 0 -}}
+{{- $q := index . 1 -}}
+{{- if or $q.secretName (not $q.copySecret) -}}
+{{- range regexFindAll `[^,\s]+` (join "," $q.nodes) -1 -}}
+{{- if not (contains "://" .) -}}
+{{- fail (printf "quorums.%s.nodes: the address does not say whether to encrypt the password: write rediss://%s for TLS, or redis://%s to send the password in clear text" $name . .) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- if and $q.secretName $q.copySecret (not $q.namespaces) -}}
+{{- fail (printf "quorums.%s.namespaces: list the namespaces that may get a copy of the Secret %s, with which they can change each other's locks, or write \"all\"" $name $q.secretName) -}}
+{{- end -}}
+{{- end -}}
+
 {{/* A list of addresses in which each host without a port has 6379, as JSON. An entry may have several. */}}
 {{- define "podlease.withPorts" -}}
 {{- $out := list -}}
@@ -151,7 +172,7 @@
 {{- define "podlease.namespaceSelector" -}}
 {{- if kindIs "map" . -}}
 {{ toJson . }}
-{{- else if . -}}
+{{- else if and . (kindIs "slice" .) -}}
 {{ dict "matchExpressions" (list (dict "key" "kubernetes.io/metadata.name" "operator" "In" "values" .)) | toJson }}
 {{- else -}}
 null

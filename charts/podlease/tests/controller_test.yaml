@@ -77,10 +77,11 @@ tests:
 - it: passes your own Redis nodes and certificate to the controller
   documentSelector: {path: kind, value: ConfigMap}
   set:
-    quorums.default: {nodes: ["a:6379"], secretName: creds, keyPrefix: "eu:", sameAs: ["b:6379"]}
+    quorums.default: {nodes: ["redis://a:6379"], secretName: creds, namespaces: all, keyPrefix: "eu:", sameAs: ["b:6379"]}
     webhook.certificate.secretName: mine
   asserts:
-  - matchRegex: {path: 'data["config.yaml"]', pattern: 'nodes: \["a:6379"\]'}
+  - matchRegex: {path: 'data["config.yaml"]', pattern: 'nodes: \["redis://a:6379"\]'}
+  - matchRegex: {path: 'data["config.yaml"]', pattern: 'namespaces: null'}
   - matchRegex: {path: 'data["config.yaml"]', pattern: 'sameAs: \["b:6379"\]'}
   - matchRegex: {path: 'data["config.yaml"]', pattern: 'secretName: "creds"'}
   - matchRegex: {path: 'data["config.yaml"]', pattern: 'secretName: mine\n +external: true'}

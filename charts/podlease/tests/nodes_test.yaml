@@ -18,3 +18,18 @@ tests:
   set: {quorums.default.nodes: [a, "b.example.com,10.0.0.7", "[2001:db8::1]", "c:1", "rediss://d"]}
   asserts:
   - matchRegexRaw: {pattern: 'a:6379, b.example.com:6379,10.0.0.7:6379, \[2001:db8::1\]:6379, c:1, rediss://d\n'}
+- it: must choose between TLS and clear text if they get a password
+  set: {quorums.default: {nodes: ["rediss://a:1", "rediss://b:1, c"], secretName: own, namespaces: [shop]}}
+  asserts: &unchosen
+  - failedTemplate: {errorPattern: 'write rediss://c:6379 for TLS, or redis://c:6379 to send'}
+- it: must choose that too if each namespace has its own password
+  set: {quorums.default: {nodes: [c], copySecret: false}}
+  asserts: *unchosen
+- it: need the namespaces that may get a copy of their Secret
+  set: {quorums.default: {nodes: ["rediss://a:1"], secretName: own}}
+  asserts:
+  - failedTemplate: {errorPattern: 'quorums.default.namespaces: list the namespaces .* Secret own'}
+- it: need no namespaces if the controller copies no Secret
+  set: {quorums.default: {nodes: ["rediss://a:1"], copySecret: false}}
+  asserts:
+  - notFailedTemplate: {}

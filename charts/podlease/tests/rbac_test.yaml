@@ -13,14 +13,14 @@ tests:
       content: {apiGroups: [""], resources: [secrets], verbs: [get, list, watch, update, delete], resourceNames: [podlease-default, podlease-eu]}
 - it: do not let the controller create RoleBindings and Secrets that you create yourself
   documentIndex: 2
-  set: {rbac.manage: false, quorums.default: {nodes: ["r:6379"], copySecret: false}}
+  set: {rbac.manage: false, quorums.default: {nodes: ["rediss://r:6379"], copySecret: false}}
   asserts:
   - contains: {path: rules, content: {apiGroups: [""], resources: [secrets], verbs: [get, list, watch], resourceNames: [podlease-default]}}
   - notContains: {path: rules, content: {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], verbs: [create]}}
   - notContains: {path: rules, content: {apiGroups: [""], resources: [secrets], verbs: [create]}}
 - it: let the controller access only the Secrets that it uses in its namespace
   documentIndex: 4
-  set: {quorums: {default: {deploy: {tls: {enabled: true}}}, eu: {nodes: ["r:6379"], secretName: eu-redis}}}
+  set: {quorums: {default: {deploy: {tls: {enabled: true}}}, eu: {nodes: ["rediss://r:6379"], secretName: eu-redis, namespaces: all}}}
   asserts:
   - contains:
       path: rules

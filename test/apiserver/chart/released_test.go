@@ -46,7 +46,8 @@ func TestTemplatesNeedNoKeyThatTheLastReleaseLacks(t *testing.T) {
 	reusing := t.TempDir()
 	g.Expect(os.CopyFS(reusing, os.DirFS(chart))).To(Succeed())
 	put(t, filepath.Join(reusing, "values.yaml"), string(text))
-	const more = "--set=quorums.own.nodes={a:1},quorums.own.secretName=own,networkPolicy.enabled=true," +
+	const more = "--set=quorums.own.nodes={rediss://a:1},quorums.own.secretName=own,quorums.own.namespaces=all," +
+		"networkPolicy.enabled=true," +
 		"metrics.podMonitor.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
 	g.Expect(manifests(t, reusing, more)).To(Equal(manifests(t, chart, "--values", values, more)))
 }

@@ -37,7 +37,7 @@ var _ = Describe("Redis nodes that each have their own user, password and CA", o
 		}
 		kubectl(ctx, "create", "namespace", system)
 		kubectl(ctx, secret...)
-		helm(ctx, installArgs("quorums.default.secretName=managed",
+		helm(ctx, installArgs("quorums.default.secretName=managed", "quorums.default.namespaces={managed}",
 			"quorums.default.nodes={"+strings.Join(nodes, ",")+"}")...)
 
 		w := workload{"managed", "ledger"}

@@ -185,5 +185,6 @@ func installOnNodes(ctx context.Context, kubeconfig, name string, nodes []string
 	kubectl(ctx, "--kubeconfig", kubeconfig, "--namespace", system, "create", "secret", "generic", "redis-credentials",
 		"--from-literal=username=podlease", "--from-literal=password="+sharedPassword)
 	helm(ctx, append(installArgs("clusterName="+name, "quorums.default.secretName=redis-credentials",
-		"quorums.default.nodes={"+strings.Join(nodes, ",")+"}"), "--kubeconfig", kubeconfig)...)
+		"quorums.default.namespaces=all", "quorums.default.nodes={redis://"+strings.Join(nodes, ",redis://")+"}"),
+		"--kubeconfig", kubeconfig)...)
 }
