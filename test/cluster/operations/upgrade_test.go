@@ -104,10 +104,21 @@ func (r *run) changeAndRestart(change func()) {
 	uncordon()
 	r.Eventually(annotations).WithTimeout(time.Minute).
 		Should(And(Not(HaveKey(lowered)), HaveKeyWithValue(priority, ownPriority)))
+	r.expectLabelFollows(ranked)
 	for _, w := range []workload{ranked, server, halted} {
 		r.rollOut(w)
 	}
 	r.settle(ranked, server)
+}
+
+// expectLabelFollows moves the role between Pods that are older than the change of podlease.
+func (r *run) expectLabelFollows(w workload) {
+	defer r.mayEndTerms(w.Name, cause.StepDown)()
+	former := r.writerName(w)
+	r.must("", r.kubectl("annotate", "pod", former, "podlease.io/step-down=now")...)
+	r.Eventually(func(g Gomega) {
+		g.Expect(r.podsThat(w, isLabelled)).To(And(ConsistOf(r.writerName(w)), Not(ContainElement(former))))
+	}).WithTimeout(time.Minute).WithPolling(time.Second).Should(Succeed())
 }
 
 // spareStandby returns a standby that a cordon lowers: the holder and another standby run on other machines.
