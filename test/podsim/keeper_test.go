@@ -98,7 +98,7 @@ func (k *keeper) do(e stopping.Effect) {
 	case stopping.Report:
 		k.then(func() { k.spawn(func() { k.reporter.Lives(k.alive) }) })
 	case stopping.SuspendAll, stopping.ContinueAll, stopping.LowerPriority: // no scene has a terminal, or a CPU limit
-	case stopping.NameFilters: // a container's command waits for no filter
+	case stopping.CutWork: // a container's command waits for no filter
 	}
 }
 

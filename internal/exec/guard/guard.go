@@ -30,7 +30,8 @@ type ProcessTree interface { //nolint:interfacebloat // one method for each effe
 	// Refused returns a channel that gets the error when the kernel refuses SIGKILL for a process
 	// that can still work.
 	Refused() <-chan error
-	// Main returns a channel that is closed when the command's own process has exited.
+	// Main returns a channel that is closed when the command's own process has exited, and the keeper waits
+	// for no work that it has left.
 	Main() <-chan struct{}
 	// Gone returns a channel that is closed when all processes have exited.
 	Gone() <-chan struct{}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -294,15 +295,16 @@ func (s *fixture) keepActive(term string, d time.Duration) {
 // fakeCommand is a command that the test controls.
 type fakeCommand struct {
 	*fixture
-	env         []string
-	endsOnTERM  bool // ends on SIGTERM
-	unkillable  bool
-	filterUntil time.Duration // a filter runs until then, unless it is killed
-	refused     chan error
-	main, gone  chan struct{}
-	code        int
-	interrupted bool // the keeper has stopped it
-	events      chan stopping.Event
+	env                       []string
+	endsOnTERM                bool // ends on SIGTERM
+	unkillable                bool
+	workUntil                 time.Duration // other work runs until then, unless it is killed
+	exited, leftWork, workCut atomic.Bool
+	refused                   chan error
+	main, gone                chan struct{}
+	code                      int
+	interrupted               bool // the keeper has stopped it
+	events                    chan stopping.Event
 }
 
 type signal struct {
@@ -314,14 +316,21 @@ type signal struct {
 func (f *fakeCommand) keep(first stopping.Order) {
 	stateMachine := stopping.New(stopping.Settings{Stop: f.stopSignal})
 	for e := (stopping.Event{Orders: []stopping.Order{first}}); ; {
-		e.FiltersRun = f.now() < f.filterUntil
+		e.WorkRuns = f.now() < f.workUntil
 		for _, effect := range stateMachine.Step(f.now(), e) {
 			switch {
+			case effect.Kind == stopping.CutWork:
+				f.workCut.Store(true)
 			case effect.Kind == stopping.Signal:
 				f.signal(effect.Signal)
-			case effect.Kind == stopping.SignalRest && closed(f.main) && !closed(f.gone):
+			case effect.Kind == stopping.SignalRest && f.exited.Load() && !closed(f.gone):
 				f.signal(syscall.SIGTERM)
 			}
+		}
+		if stateMachine.AwaitsWork() {
+			f.leftWork.Store(true)
+		} else if f.workUntil != 0 && f.exited.Load() && !closed(f.main) {
+			close(f.main)
 		}
 		select {
 		case e = <-f.events:
@@ -372,17 +381,21 @@ func (f *fakeCommand) Kill() bool {
 
 func (f *fakeCommand) Result() (guard.Result, error) {
 	return guard.Result{
-		Code: f.code, Signalled: f.code > 128, Interrupted: f.interrupted, AwaitsFilters: f.now() < f.filterUntil,
+		Code: f.code, Signalled: f.code > 128, Interrupted: f.interrupted,
+		LeftWork: f.leftWork.Load(), WorkCut: f.workCut.Load(),
 	}, nil
 }
 
 // endMain makes the command's own process exit.
 func (f *fakeCommand) endMain(code int) {
-	if !closed(f.main) {
-		f.code = code
-		close(f.main)
-		f.tell(stopping.Event{Exited: true, KilledBy: syscall.Signal(max(code-128, 0))})
+	if f.exited.Swap(true) {
+		return
 	}
+	f.code = code
+	if f.workUntil == 0 { // otherwise the keeper decides when the command has ended
+		close(f.main)
+	}
+	f.tell(stopping.Event{Exited: true, Succeeded: code == 0, KilledBy: syscall.Signal(max(code-128, 0))})
 }
 
 // endOthers ends all other processes.

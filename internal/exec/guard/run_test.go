@@ -47,7 +47,10 @@ func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 		"no run ID":             {},
 		"failure":               {runID: "noon", code: 7, want: 7},
 		"success in a Pod":      {runID: "noon", inPod: true, recorded: 1},
-		"success after SIGTERM": {runID: "noon", before: []func(*fixture){interrupt}, recorded: 1},
+		"success after SIGTERM": {runID: "noon", before: []func(*fixture){interrupt}, want: exit.NotRecorded},
+		"success after a reload": {
+			runID: "noon", before: []func(*fixture){func(s *fixture) { s.signals <- syscall.SIGHUP; synctest.Wait() }}, recorded: 1,
+		},
 		"success after the kubelet's signal": {
 			runID: "noon", inPod: true, before: []func(*fixture){interrupt}, want: exit.NotRecorded,
 		},

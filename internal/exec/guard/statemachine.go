@@ -5,11 +5,13 @@ package guard
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"syscall"
 	"time"
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/lease/timing"
 )
@@ -28,8 +30,7 @@ type Settings struct {
 	StopSignal syscall.Signal
 	// Init says that the guard is the first process of a container, so its exit kills all others.
 	Init bool
-	// InPod says that a signal to exit comes from the kubelet. A scheduled run that it interrupts has
-	// not succeeded, whatever the command's exit code.
+	// InPod says that a signal to exit comes from the kubelet.
 	InPod bool
 	// OnTerminal says that a person has started the guard, so SIGHUP means that the terminal has closed.
 	OnTerminal bool
@@ -39,6 +40,8 @@ type Settings struct {
 	// ExitOnLoss makes the guard exit if the candidate loses the lease while the command runs.
 	// Otherwise the guard waits for the lease again.
 	ExitOnLoss bool
+	// WhyNoRestart explains ExitOnLoss, unless the user has asked for that.
+	WhyNoRestart string
 	// Log must not block.
 	Log logr.Logger
 }
@@ -133,9 +136,15 @@ func (m *StateMachine) commandGone(result Result, err error) {
 	}
 
 	interrupted := c.interrupted || result.Interrupted
+	// A supervisor's signal or the fuse can end the work before the keeper does.
+	workCut := result.WorkCut || result.LeftWork && (interrupted || m.exits.askedWhileRunning())
+	interrupted = interrupted && !result.LeftWork // its own process had exited before
 	m.wait = leaseWait{began: m.now}
 	if err == nil {
 		m.logExit(result)
+	}
+	if result.WorkCut && result.Code != 0 {
+		logging.Warn(m.Log, "stopped processes that have outlived the command", "processes", result.WorkNames)
 	}
 
 	switch {
@@ -144,8 +153,10 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Interrupted, nil)
 	case err != nil:
 		m.report(Failed, &Effect{Kind: Exit, Err: err})
+	case workCut && result.Code == 0:
+		m.failCutWork(result.WorkNames)
 	case interrupted && !asked && m.ExitOnLoss:
-		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: errLostBefore.Error()}})
+		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: m.whyLossEnds()}})
 	case interrupted && !asked: // only the term has ended, so the command starts again in the next one
 		m.report(Interrupted, nil)
 	case result.Code != 0 && !asked:
@@ -154,7 +165,7 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case interrupted: // only a holder can record a run (rule 21)
 		m.report(Finished, exitAfterRecord(errLostBefore))
-	case m.InPod && m.exits.askedWhileRunning(): // code 0 could complete the Job
+	case m.exits.askedWhileRunning(): // a clean stop says nothing about the work, and code 0 could complete a Job
 		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.NotRecorded, Text: askedToExit}})
 	default:
 		m.phase = recording
@@ -162,9 +173,32 @@ func (m *StateMachine) commandGone(result Result, err error) {
 	}
 }
 
+// failCutWork ends a start whose own process has succeeded, but whose other work has not finished.
+func (m *StateMachine) failCutWork(names string) {
+	outcome, why := Finished, "when a signal came"
+	switch {
+	case m.command.over:
+		why = "when the term ended"
+	case !m.exits.asked():
+		outcome, why = Failed, "in time"
+	}
+	text := fmt.Sprintf("the command has left work that had not finished %s (processes: %s), so the run has failed: "+
+		"let the command wait for that work; start a daemon with setsid, and redirect its three standard streams",
+		why, cmp.Or(names, "unknown"))
+	m.report(outcome, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Other, Text: text}})
+}
+
+func (m *StateMachine) whyLossEnds() string {
+	if m.WhyNoRestart == "" {
+		return errLostBefore.Error()
+	}
+	return fmt.Sprintf("%v, and it does not start again, because %s: run the job again, or set --on-loss=wait",
+		errLostBefore, m.WhyNoRestart)
+}
+
 var errLostBefore = errors.New("the lease was lost while the command ran")
 
-const askedToExit = "run not recorded: the command was asked to exit, so the next Pod repeats it"
+const askedToExit = "run not recorded: the command was asked to exit, so the next Pod or host repeats it"
 
 const mayRunAgain = "the command has succeeded, but it may run again"
 

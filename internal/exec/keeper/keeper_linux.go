@@ -100,6 +100,7 @@ func (k *keeper) run(l launch) error {
 	for {
 		started := k.status.PID != 0
 		if started && !reap(k.childChanged) { // all processes have exited
+			k.setAwaitsWork(false)
 			return nil
 		}
 		for len(k.signals) > 0 {
@@ -108,8 +109,8 @@ func (k *keeper) run(l launch) error {
 
 		// The guard has sent the first order before it started the keeper.
 		k.event.Orders, k.event.GuardDied = k.guard.arrived()
-		if k.AfterFilters && (k.event.Exited || stateMachine.AwaitsFilters()) {
-			k.event.FiltersRun = k.filtersRun()
+		if k.AwaitsWork && (k.event.Exited || stateMachine.AwaitsWork()) {
+			k.event.WorkRuns = k.workRuns()
 		}
 		event := k.event
 		k.event = stopping.Event{}
@@ -118,7 +119,7 @@ func (k *keeper) run(l launch) error {
 				return err
 			}
 		}
-		k.status.AwaitsFilters = stateMachine.AwaitsFilters()
+		k.setAwaitsWork(stateMachine.AwaitsWork())
 		k.status.Bystander = int32(k.bystander.pid)
 
 		orphansAt := k.signalOrphans()
@@ -150,8 +151,8 @@ func (k *keeper) do(e stopping.Effect, l launch) error {
 		k.passOn(e.Signal)
 	case stopping.SignalRest:
 		k.signalRest()
-	case stopping.NameFilters:
-		k.nameFilters()
+	case stopping.CutWork:
+		k.cutWork()
 	case stopping.SuspendAll:
 		k.suspended = true
 		k.signalGroupAndOthers(syscall.SIGTSTP, syscall.SIGSTOP) // the kernel discards SIGTSTP in another session
@@ -218,12 +219,14 @@ func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
 	case pid == k.bystander.pid && !state.Stopped():
 		k.bystander = bystander{}
 	case pid != int(k.status.PID) || k.status.Exited:
+		k.orphanEnded(state)
 	case !state.Stopped():
 		k.status.Exited = true
-		k.status.ExitedAt = boottime.Now()
+		k.status.EndedAt = boottime.Now()
 		k.status.Code = exitCode(state)
 		k.status.Signalled = state.Signaled()
 		k.event.Exited = true
+		k.event.Succeeded = k.status.Code == 0
 		if state.Signaled() {
 			k.event.KilledBy = state.Signal()
 		}

@@ -36,7 +36,7 @@ type launch struct {
 // start starts the keeper, and returns its PID.
 func (l launch) start() (int, error) {
 	env := append(slices.Clone(l.env), fmt.Sprintf("%s=%d %t %d %t %d %t", launchVariable,
-		l.link, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start, l.signals.AfterFilters))
+		l.link, l.foreground, int(l.signals.Stop), l.signals.ToGroup, l.reporter.Start, l.signals.AwaitsWork))
 	packed := packWords(append([]string{l.reporter.Control, l.reporter.Program, l.path}, l.argv...))
 	for i, part := range slices.Collect(slices.Chunk(packed, partSize)) {
 		env = append(env, partVariable(i)+"="+string(part))
@@ -74,7 +74,7 @@ func unpackWords(packed string) (words []string) {
 // inheritedLaunch returns false unless this process is a keeper.
 func inheritedLaunch() (l launch, ok bool) {
 	_, err := fmt.Sscan(os.Getenv(launchVariable),
-		&l.link, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start, &l.signals.AfterFilters)
+		&l.link, &l.foreground, &l.signals.Stop, &l.signals.ToGroup, &l.reporter.Start, &l.signals.AwaitsWork)
 	if err != nil {
 		return launch{}, false
 	}

@@ -35,17 +35,21 @@ type status struct {
 	LastReceived int32
 	Gone         bool // all processes have exited
 
-	ExitedAt  time.Duration // when the keeper has seen that the command's own process has exited
+	EndedAt   time.Duration // when the keeper has seen that the command has ended
 	Bystander int32         // the keeper's child that does not belong to the command, or 0
 
-	AwaitsFilters bool // see stopping.FilterWait
-	FiltersCut    bool // that wait has ended before the filters in FilterNames
-	FilterNames   logText
+	AwaitsWork bool // see stopping.WorkWait
+	LeftWork   bool // that wait has begun
+	WorkCut    bool // it has ended before the processes in WorkNames
+	WorkNames  logText
 
 	Refusals      uint32 // how many signals the kernel has refused; the next two fields describe the last one
 	RefusedSignal int32
 	Refusal       logText
 }
+
+// ended reports whether the command's own process has exited, and the keeper waits for no work that it has left.
+func (s status) ended() bool { return s.Exited && !s.AwaitsWork }
 
 // logText is a text for the guard's log. It has a fixed size, like all parts of a message.
 type logText [200]byte

@@ -20,8 +20,8 @@ type Signals struct {
 	// ToGroup sends a signal to the command's process group, as a terminal does. Otherwise only the
 	// command's own process gets it, as from a container runtime.
 	ToGroup bool
-	// AfterFilters lets the SIGTERM after the command's exit wait: see stopping.FilterWait.
-	AfterFilters bool
+	// AwaitsWork lets the SIGTERM after the command's exit wait: see stopping.WorkWait.
+	AwaitsWork bool
 }
 
 // signaller delivers signals to the processes of the command.

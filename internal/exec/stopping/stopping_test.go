@@ -47,7 +47,7 @@ func TestACommandKeepsItsPriorityUntilTheLeaseIsLost(t *testing.T) {
 func TestFiltersGetNoTimeAfterCtrlC(t *testing.T) {
 	m := stopping.New(stopping.Settings{Stop: syscall.SIGTERM})
 	m.Step(0, stopping.Event{Orders: []stopping.Order{{Schedule: term.Until(7*s, 2*s).Schedule()}}})
-	got := m.Step(s, stopping.Event{Exited: true, KilledBy: syscall.SIGINT, FiltersRun: true})
+	got := m.Step(s, stopping.Event{Exited: true, KilledBy: syscall.SIGINT, WorkRuns: true})
 	if want := []stopping.Effect{{Kind: stopping.ContinueAll}, {Kind: stopping.SignalRest}}; !slices.Equal(got, want) {
 		t.Errorf("effects %v, want %v: SIGTERM at once, and no warning", got, want)
 	}

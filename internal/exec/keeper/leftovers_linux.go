@@ -1,0 +1,83 @@
+package keeper
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/base/processes"
+)
+
+// This file finds the work that a command leaves behind: see stopping.WorkWait.
+
+// workRuns also asks for the command's group, because /proc may be missing, or hide other users.
+func (k *keeper) workRuns() bool {
+	all, group := k.processes(), int(k.status.PID)
+	groupIsSeen := slices.ContainsFunc(all, func(pid int) bool { return processes.GroupOf(pid) == group })
+	return slices.ContainsFunc(all, k.isWork) || !groupIsSeen && groupExists(group)
+}
+
+// isWork is false for an orphaned sleep, as from a watchdog, and for a daemon.
+func (k *keeper) isWork(pid int) bool {
+	orphaned := processes.Status(pid, "PPid") == strconv.Itoa(os.Getpid())
+	switch {
+	case processes.Dying(pid): // the search can have missed its children, so repeat it after the reaping
+		return orphaned
+	case orphaned && processes.Status(pid, "Name") == "sleep":
+		return false
+	}
+	return processes.InOwnSession(pid) || k.status.Code == 0 && keepsStream(pid)
+}
+
+// keepsStream reports whether a process reads a pipe, like a filter, or has one of the job's standard
+// streams. /dev/null and a terminal do not count. The kernel hides the files of a process like ssh-agent
+// from other processes, so it has none.
+func keepsStream(pid int) bool {
+	for fd := range 3 {
+		file, err := os.Stat(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
+		if err != nil || file.Mode()&os.ModeCharDevice != 0 {
+			continue
+		}
+		isSame := func(stream *os.File) bool {
+			own, err := stream.Stat()
+			return err == nil && os.SameFile(file, own)
+		}
+		readsPipe := fd == 0 && file.Mode()&os.ModeNamedPipe != 0
+		if readsPipe || slices.ContainsFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, isSame) {
+			return true
+		}
+	}
+	return false
+}
+
+// cutWork lets the guard name the processes. They may be gone before the guard could read their names.
+func (k *keeper) cutWork() {
+	var names []string
+	for _, pid := range k.processes() {
+		if k.isWork(pid) {
+			names = append(names, processes.Status(pid, "Name"))
+		}
+	}
+	slices.Sort(names)
+	k.status.WorkCut = true
+	k.status.WorkNames = newLogText(strings.Join(slices.Compact(names), " "))
+}
+
+// orphanEnded notices Ctrl-C, which reaches the work without passing through the guard.
+func (k *keeper) orphanEnded(state syscall.WaitStatus) {
+	byTerminal := state.Signaled() && (state.Signal() == syscall.SIGINT || state.Signal() == syscall.SIGQUIT)
+	k.status.WorkCut = k.status.WorkCut || k.status.AwaitsWork && byTerminal
+}
+
+// setAwaitsWork records whether the keeper waits for such work. The command has ended only after that wait.
+func (k *keeper) setAwaitsWork(awaits bool) {
+	if k.status.AwaitsWork && !awaits {
+		k.status.EndedAt = boottime.Now()
+	}
+	k.status.AwaitsWork = awaits
+	k.status.LeftWork = k.status.LeftWork || awaits
+}

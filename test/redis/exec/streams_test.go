@@ -1,0 +1,41 @@
+package exec_test
+
+import (
+	"github.com/podlease/podlease/internal/testkit/behaviour"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+)
+
+var _ = Describe("A command on a host whose term has ended", func() {
+	// start runs podlease exec, which is "$@" in the line of a shell, and ends its first term.
+	start := func(ctx SpecContext, line string, flags ...string) *command {
+		s := sidecar("only", nodes(1))
+		wrapper := []string{"bash", "-c", `echo rows >"$LOG.input"; ` + line, "bash"}
+		c := newLockDir().startIn(wrapper, "job", sleeps, append(follow(s), flags...)...)
+		c.expectReady(ctx)
+		Expect(s.Post(ctx, "/v1/step-down?for=0s")).Error().NotTo(HaveOccurred())
+		return c
+	}
+
+	DescribeTable("does not start again on half-used streams", func(ctx SpecContext, line, why string) {
+		c := start(ctx, line)
+		c.expectExitCode(ctx, 42)
+		Expect(c.Output()).To(ContainSubstring(why))
+		Expect(c.tokens()).To(HaveLen(1))
+	},
+		Entry("a file as input", `exec "$@" <"$LOG.input"`, "standard input", SpecTimeout(behaviour.Timeout)),
+		Entry("a closed pipe with input", `exec < <(echo rows); wait $!; exec "$@"`, "standard input",
+			SpecTimeout(behaviour.Timeout)),
+		Entry("output beside the log", `exec "$@" >"$LOG.output"`, "standard output", SpecTimeout(behaviour.Timeout)),
+	)
+
+	DescribeTable("starts again", func(ctx SpecContext, line string, flags ...string) {
+		Eventually(start(ctx, line, flags...).tokens).WithContext(ctx).Should(HaveLen(2))
+	},
+		Entry("with an empty pipe and one log, as under cron", `exec < <(:); wait $!; exec "$@" >>"$LOG.log" 2>>"$LOG.log"`,
+			SpecTimeout(behaviour.Timeout)),
+		Entry("with --on-loss=wait", `exec "$@" <"$LOG.input"`, "--on-loss=wait", SpecTimeout(behaviour.Timeout)),
+		Entry("as a container's own command", `exec env `+podVariable+` "$@" >"$LOG.output"`, SpecTimeout(behaviour.Timeout)),
+	)
+})
