@@ -59,13 +59,6 @@ func (m *StateMachine) commandGoneBy() time.Duration {
 // exec starts no new one meanwhile, so the candidate would be active without an app.
 func (m *StateMachine) commandLingers() bool { return m.phase == Standby && m.acts[Command] }
 
-// Overdue reports whether a command still lives a TTL after its grace period and its stop budget. Until
-// then, a large process may only be slow to die, or a killed container may have left its permit behind.
-func (m *StateMachine) Overdue() bool {
-	stopsBy := max(m.commandWantedAt, m.term.finishBy) + m.settings.StopBudget
-	return m.acts[Command] && m.now >= stopsBy+m.settings.TTL
-}
-
 // appGoneBy returns when the app counts as stopped. In general that takes the whole stop budget,
 // even if a check finds the app stopped: a server closes its listener first, and may still write.
 func (m *StateMachine) appGoneBy() time.Duration {

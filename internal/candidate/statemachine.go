@@ -39,7 +39,6 @@ type StateMachine struct {
 	ran              string        // says where and when the scheduled run succeeded; empty before
 	activeAt         time.Duration // when the candidate last became active
 	mayActUntil      time.Duration // the workload may act under a present or earlier lease until this time
-	commandWantedAt  time.Duration // the last step in which the candidate was active, or no command lived
 	acts             [actors]bool
 	failures         int // consecutive commands that failed soon after their start
 }
@@ -230,9 +229,6 @@ func (m *StateMachine) FencingToken() uint64 { return m.term.fencingToken }
 func (m *StateMachine) Step(now time.Duration, e Event) []Effect {
 	if m.finishes(Command) { // its stop budget begins only when it may finish no longer (rule 13)
 		m.term.budgetFrom = now
-	}
-	if m.phase == Active || !m.acts[Command] {
-		m.commandWantedAt = now
 	}
 	m.now = now
 	m.effects = m.effects[:0]

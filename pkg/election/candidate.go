@@ -102,6 +102,9 @@ type Commands interface {
 	// Frozen reports whether no command can start, because podlease exec does not answer. The
 	// candidate then leaves the lease to others.
 	Frozen() bool
+	// Hung reports whether a process of a command has outlived SIGKILL for a TTL. The candidate then ends
+	// its term, but keeps the lease while that process lives.
+	Hung() bool
 }
 
 // Forwarder passes the connections of clients to the workload while the candidate is active. The
@@ -170,8 +173,7 @@ type Health struct {
 	SinceQuorum time.Duration
 	// TTL is the TTL of the lease. The limits for both times depend on it.
 	TTL time.Duration
-	// Overdue says that a process of [Config.Commands] still lives a TTL after its grace period and its
-	// stop budget. The candidate begins no new term before that process has ended.
+	// Overdue is the result of [Commands.Hung]. The candidate begins no new term before that process has ended.
 	Overdue bool
 }
 

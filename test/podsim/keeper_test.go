@@ -95,10 +95,11 @@ func (k *keeper) do(e stopping.Effect) {
 		k.act("SIGTERM to the rest", func() { k.command.signalRest(syscall.SIGTERM) })
 	case stopping.KillAll:
 		k.then(func() { k.command.signalAll(syscall.SIGKILL) })
+		k.reporter.Killed = true
 	case stopping.Report:
 		k.then(func() { k.spawn(func() { k.reporter.Lives(k.alive) }) })
 	case stopping.SuspendAll, stopping.ContinueAll, stopping.LowerPriority: // no scene has a terminal, or a CPU limit
-	case stopping.CutWork: // a container's command waits for no filter
+	case stopping.CutWork: // a container's command leaves no work that counts
 	}
 }
 

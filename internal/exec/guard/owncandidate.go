@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/permits"
 	"github.com/podlease/podlease/pkg/election"
 	"github.com/podlease/podlease/pkg/redlock"
 )
@@ -22,13 +24,18 @@ type OwnCandidate struct {
 	stopBudget time.Duration
 	clock      func() time.Duration
 	start      *latestStart
+
+	mu       sync.Mutex
+	commands permits.Commands // only for Hung
 }
 
 var _ election.Commands = (*OwnCandidate)(nil)
 
 // NewOwnCandidate returns a leadership without its candidate.
-func NewOwnCandidate(stopBudget time.Duration, clock func() time.Duration) *OwnCandidate {
-	return &OwnCandidate{stopBudget: stopBudget, clock: clock, start: newLatestStart()}
+func NewOwnCandidate(ttl, stopBudget time.Duration, clock func() time.Duration) *OwnCandidate {
+	return &OwnCandidate{
+		stopBudget: stopBudget, clock: clock, start: newLatestStart(), commands: permits.Commands{TTL: ttl},
+	}
 }
 
 // Live implements election.Commands. The guard runs whenever the candidate does, so its permit
@@ -37,6 +44,20 @@ func (o *OwnCandidate) Live() bool { return o.start.get().Number != 0 }
 
 // Frozen implements election.Commands.
 func (*OwnCandidate) Frozen() bool { return false }
+
+// Hung implements election.Commands. It records what a sidecar would learn from a request for a permit.
+func (o *OwnCandidate) Hung() bool {
+	start := o.start.get()
+	if !start.Killed {
+		return false
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	now, killed := o.clock(), permits.Start{Number: start.Number}
+	o.commands.Grant(now, killed)
+	o.commands.Killed(now, killed)
+	return o.commands.Hung(now)
+}
 
 // Follow implements Leadership. It also runs the candidate.
 func (o *OwnCandidate) Follow(ctx context.Context, report func(Reply)) error {

@@ -57,7 +57,7 @@ func ownReasons(t *testing.T, count int, trips ...time.Duration) (reasons []stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := guard.NewOwnCandidate(budget, clock)
+	o := guard.NewOwnCandidate(10*time.Second, budget, clock)
 	o.Candidate = candidate
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

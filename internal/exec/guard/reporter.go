@@ -14,6 +14,7 @@ type Reporter struct {
 	Control string // the sidecar's control address
 	Program string // see sidecarclient.CommandHeader
 	Start   uint64
+	Killed  bool // the processes have got SIGKILL
 	// HTTP sends the reports. If it is nil, each one has a connection of its own.
 	HTTP sidecarclient.Doer
 }
@@ -36,5 +37,6 @@ func (r Reporter) post(ctx context.Context, path string) {
 		defer direct.CloseIdleConnections()
 		r.HTTP = direct
 	}
-	_, _ = sidecarclient.Client{URL: r.Control, HTTP: r.HTTP, Command: r.Program, Start: r.Start}.Post(ctx, path)
+	client := sidecarclient.Client{URL: r.Control, HTTP: r.HTTP, Command: r.Program, Start: r.Start, Killed: r.Killed}
+	_, _ = client.Post(ctx, path)
 }

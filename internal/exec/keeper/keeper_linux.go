@@ -161,6 +161,7 @@ func (k *keeper) do(e stopping.Effect, l launch) error {
 		k.signalGroupAndOthers(syscall.SIGCONT, syscall.SIGCONT)
 	case stopping.KillAll:
 		k.killAll()
+		k.reporter.Killed = true
 	case stopping.LowerPriority:
 		if k.cpuLimited {
 			k.lowerPriority()

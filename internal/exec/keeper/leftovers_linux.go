@@ -21,13 +21,16 @@ func (k *keeper) workRuns() bool {
 	return slices.ContainsFunc(all, k.isWork) || !groupIsSeen && groupExists(group)
 }
 
-// isWork is false for an orphaned sleep, as from a watchdog, and for a daemon.
+// idlers do no work as orphans. A watchdog leaves its sleep, and gpg-agent --daemon keeps the job's log.
+var idlers = []string{"sleep", "gpg-agent"}
+
+// isWork is false for an idler, and for a daemon.
 func (k *keeper) isWork(pid int) bool {
 	orphaned := processes.Status(pid, "PPid") == strconv.Itoa(os.Getpid())
 	switch {
 	case processes.Dying(pid): // the search can have missed its children, so repeat it after the reaping
 		return orphaned
-	case orphaned && processes.Status(pid, "Name") == "sleep":
+	case orphaned && slices.Contains(idlers, processes.Status(pid, "Name")):
 		return false
 	}
 	return processes.InOwnSession(pid) || k.status.Code == 0 && keepsStream(pid)

@@ -35,7 +35,7 @@ func (o *Options) openLease(log logr.Logger) (l guard.Leadership, end func(), er
 	if err != nil {
 		return nil, nil, err
 	}
-	own := guard.NewOwnCandidate(o.lease.StopBudget, boottime.Now)
+	own := guard.NewOwnCandidate(o.lease.TTL, o.lease.StopBudget, boottime.Now)
 	own.Candidate, err = election.New(locker, election.Config{
 		Lock: o.lease.Lock, Priority: o.priority, Commands: own,
 		NativeSidecar: true, // the guard stops the candidate after the command has exited

@@ -171,6 +171,9 @@ func (c *Command) Live() bool { return c.locked(c.commands.Live) }
 // Frozen implements election.Commands.
 func (c *Command) Frozen() bool { return c.locked(c.commands.Frozen) }
 
+// Hung implements election.Commands.
+func (c *Command) Hung() bool { return c.locked(c.commands.Hung) }
+
 // OthersRun reports whether a command may run although the podlease exec id has reported an end.
 func (c *Command) OthersRun(id string) bool {
 	return c.locked(func(now time.Duration) bool { return c.commands.OthersRun(now, id) })
@@ -178,9 +181,6 @@ func (c *Command) OthersRun(id string) bool {
 
 // Obstacle implements election.Workload.
 func (c *Command) Obstacle() (state election.State, why string) {
-	if c.locked(c.commands.Hung) { // the candidate adds to this reason that a process still lives
-		return election.StateSteppingDown, "stepping down"
-	}
 	if c.locked(c.commands.Present) {
 		return "", ""
 	}

@@ -68,7 +68,7 @@ var _ = Describe("A process that outlives its script", func() {
 		Entry("if it is a watchdog's sleep", nil, "", `(sleep 600; kill $$) & sleep 0.2; kill $!`, SpecTimeout(behaviour.Timeout)),
 		Entry("if it is a daemon", nil, "", `setsid tail -f /dev/null >/dev/null 2>&1 &`, SpecTimeout(behaviour.Timeout)),
 		Entry("if it is ssh-agent", nil, "ssh-agent", `ssh-agent -a "$LOG.socket"`, SpecTimeout(behaviour.Timeout)),
-		Entry("if it is gpg-agent", nil, "gpg-connect-agent", `gpg-connect-agent --homedir "${LOG%/*}" /bye`, SpecTimeout(behaviour.Timeout)),
+		Entry("if it is gpg-agent", nil, "gpg-agent", `gpg-agent --homedir "${LOG%/*}" --daemon`, SpecTimeout(behaviour.Timeout)),
 		Entry("in a container's own command", []string{"env", podVariable}, "", `tail -f /dev/null &`,
 			SpecTimeout(behaviour.Timeout)),
 	)

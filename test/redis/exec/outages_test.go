@@ -12,6 +12,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/exectest"
 	"github.com/podlease/podlease/internal/testkit/need"
 	"github.com/podlease/podlease/internal/testkit/redistest"
+	"github.com/podlease/podlease/internal/testkit/sidecartest"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -79,3 +80,40 @@ var _ = Describe("An outage does not look normal", func() {
 		Expect(readiness()).To(Equal(http.StatusOK))
 	}, SpecTimeout(behaviour.Timeout))
 })
+
+var _ = DescribeTable("A holder whose command leaves a process that hangs ends its term, and keeps the lease",
+	func(ctx SpecContext, withSidecar bool) {
+		dir, redis := newLockDir(), nodes(1)
+		flags := contend("old", redis, shortLease)
+		var s *sidecartest.Sidecar
+		if withSidecar {
+			s = sidecar("old", redis, shortLease)
+			flags = follow(s)
+		}
+		old := dir.start("old", lockFiles+`sleep 600 & echo "child $!" >>"$LOG"; echo ready >>"$LOG"
+until [ -e "$LOG.exit" ]; do sleep 0.02; done`, flags...)
+		old.expectReady(ctx)
+		_, noted, _ := strings.Cut(old.readLog(), "child ")
+		var child int
+		Expect(fmt.Sscan(noted, &child)).To(Equal(1))
+		Eventually(os.ReadFile).WithArguments(fmt.Sprintf("/proc/%d/comm", child)).Should(BeEquivalentTo("sleep\n"))
+		release := hangAtExit(child, syscall.SIGTERM)
+		Expect(os.WriteFile(old.log+".exit", nil, 0o600)).To(Succeed())
+		next := dir.start("next", sleeps, contend("next", redis)...)
+
+		Eventually(old.Output).WithContext(ctx).Should(MatchRegexp("outlive SIGKILL|command exited"))
+		if !strings.Contains(old.Output(), "outlive SIGKILL") {
+			need.Skip(GinkgoTB(), "this kernel lets SIGKILL end a process that a debugger holds in its exit")
+		}
+		candidateLog := old.Output
+		if withSidecar {
+			candidateLog = s.Output
+		}
+		Eventually(candidateLog).WithContext(ctx).Should(ContainSubstring("a process of the command outlives SIGKILL"))
+		Consistently(next.readLog, time.Second).Should(BeEmpty())
+		release()
+		next.expectReady(ctx)
+	},
+	Entry("beside a sidecar without --require-command", true, SpecTimeout(behaviour.Timeout)),
+	Entry("with --redis", false, SpecTimeout(behaviour.Timeout)),
+)
