@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -27,8 +28,9 @@ import (
 
 // See `make scale`.
 var (
-	scalePods     = flag.Int("scale.pods", 0, "measure the controller with this number of Pods")
-	scaleInjected = flag.Int("scale.injected", 0, "number of these Pods that have the sidecar")
+	scalePods      = flag.Int("scale.pods", 0, "measure the controller with this number of Pods")
+	scaleInjected  = flag.Int("scale.injected", 0, "number of these Pods that have the sidecar")
+	scaleAdmission = flag.Bool("scale.admission", false, "measure the creation of a Deployment's Pod")
 )
 
 const (
@@ -61,6 +63,41 @@ var _ = Describe("The controller with many Pods", Serial, func() {
 		creations := c.inject(ctx, measured, time.Second/podsPerSecond)
 		AddReportEntry(fmt.Sprintf("%d Pods, %d of them with the sidecar, in %d namespaces\n%s", *scalePods,
 			*scaleInjected, len(c.namespaces), table(ctx, r, start, creations)), ReportEntryVisibilityAlways)
+	})
+})
+
+var _ = Describe("The admission of a Deployment's Pod", Serial, func() {
+	It("is measured", func(ctx SpecContext) {
+		if !*scaleAdmission {
+			Skip("runs with -scale.admission")
+		}
+		for _, neighbours := range []int{0, 500} {
+			c := newCrowd(ctx, 1)
+			if neighbours > 0 {
+				c.copyPlain(ctx, neighbours)
+			}
+			var set revisionSet
+			for revision := range 11 { // as many as a Deployment keeps
+				if revision > 0 {
+					set.scaleDown(ctx)
+				}
+				set = newRevisionSet(ctx, c.namespaces[0], fmt.Sprint(revision+1), "mode", "worker")
+			}
+			set.newPod(ctx) // the namespace gets its Secret
+
+			var took []time.Duration
+			for range 100 {
+				time.Sleep(time.Second/podsPerSecond + rand.N(100*time.Millisecond)) // the API server's cache has a tick
+				began := time.Now()
+				p := set.newPod(ctx)
+				took = append(took, time.Since(began).Round(100*time.Microsecond))
+				Expect(p.Annotations).To(contend())
+				Expect(objects.Delete(ctx, p)).To(Succeed())
+			}
+			slices.Sort(took)
+			AddReportEntry(fmt.Sprintf("beside %d Pods: p50 %v, p90 %v", neighbours, took[50], took[90]),
+				ReportEntryVisibilityAlways)
+		}
 	})
 })
 

@@ -41,6 +41,14 @@ func TestStories(t *testing.T) {
 	}
 	t.Run("a rollout repairs the labels after a replaced ServiceAccount", c.replacedAccount)
 	t.Run("a renamed workload gets its trial", c.renamedWorkload)
+	t.Run("an added mode runs no app twice", func(t *testing.T) {
+		c.start(t, plainMailer, plainShop, plainIndexer, plainAgent, plainAsker, control).addedMode()
+	})
+	t.Run("a changed lock runs no app twice", func(t *testing.T) {
+		mailer, shop := plainMailer.with(worker.Annotations), plainShop.with(server.Annotations)
+		c.start(t, mailer, shop, control).changedLock(mailer, shop)
+	})
+	t.Run("an undone mode runs no app twice", func(t *testing.T) { c.start(t, plainMailer).undoneMode(plainMailer) })
 	t.Run("a StatefulSet and a role selector run without Redis", func(t *testing.T) {
 		c.start(t, indexer, worker, control).runWithoutRedis(indexer, worker)
 	})

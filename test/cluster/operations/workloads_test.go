@@ -8,6 +8,8 @@ import (
 // workload is a Deployment, or CronJobs with one lock. testdata/workload.yaml is its manifest.
 type workload struct {
 	Name, Command string
+	// Kind is StatefulSet or DaemonSet for a manifest of that kind.
+	Kind string
 	// Recipe is a heading of docs/recipes.md. If it is set, the manifest comes from there instead.
 	Recipe string
 	// StatefulSet says that the recipe has one in place of a Deployment.

@@ -70,10 +70,15 @@ spec:
 {{- else }}
 ---
 apiVersion: apps/v1
-kind: Deployment
+kind: {{ or .Kind "Deployment" }}
 metadata: {name: {{ .Name }}}
 spec:
+  {{- if ne .Kind "DaemonSet" }}
   replicas: {{ if and .Incident (not .Annotations) }}1{{ else }}2{{ end }}
+  {{- end }}
+  {{- if eq .Kind "StatefulSet" }}
+  serviceName: {{ .Name }}
+  {{- end }}
   {{- if .Gated }}
   minReadySeconds: 10
   strategy: {rollingUpdate: {maxUnavailable: 1}}
