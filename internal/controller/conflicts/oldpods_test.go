@@ -176,11 +176,15 @@ func TestAPodWaitsForWhatItsLeaseDoesNotStop(t *testing.T) {
 		"a DaemonSet": {
 			pod: of("worker", "z", ofDaemonSet), beside: objects{daemonSet, of("plain", "a", ofDaemonSet)}, want: forA,
 		},
-		"an orphan":                    {pod: of("worker", "z", orphan, waiting), beside: objects{of("plain", "a")}, want: forA},
+		"an orphan": {
+			pod: of("worker", "z", orphan, waiting), beside: objects{of("plain", "a")}, want: forA,
+		},
 		"an orphan, after the old Pod": {pod: of("worker", "z", orphan, waiting)},
 
-		"a ReplicaSet that wants a Pod": {beside: objects{replicaSet("plain", 1)}, want: `{"oldSet":"ReplicaSet web-plain"}`},
-		"a ReplicaSet that wants none":  {beside: objects{replicaSet("plain", 0)}},
+		"a ReplicaSet that wants a Pod": {
+			beside: objects{replicaSet("plain", 1)}, want: `{"oldSet":"ReplicaSet web-plain"}`,
+		},
+		"a ReplicaSet that wants none": {beside: objects{replicaSet("plain", 0)}},
 		"a ReplicaSet that has not seen that": {want: `{"oldSet":"ReplicaSet web-plain"}`, beside: objects{
 			replicaSet("plain", 0, func(s *appsv1.ReplicaSet) { s.Generation = 2 }),
 		}},
@@ -195,18 +199,26 @@ func TestAPodWaitsForWhatItsLeaseDoesNotStop(t *testing.T) {
 		"an old Pod's number as the partition": {
 			pod: of("worker", "z", ofStatefulSet), beside: statefulSet(t, "plain", nil), want: `{"oldSet":"StatefulSet web"}`,
 		},
-		"no partition":           {pod: of("worker", "z", ofStatefulSet), beside: statefulSet(t, "plain", partition(0))},
-		"an ordinary partition":  {pod: of("worker", "z", ofStatefulSet), beside: statefulSet(t, "worker2", partition(1))},
+		"no partition": {pod: of("worker", "z", ofStatefulSet), beside: statefulSet(t, "plain", partition(0))},
+		"an ordinary partition": {
+			pod: of("worker", "z", ofStatefulSet), beside: statefulSet(t, "worker2", partition(1)),
+		},
 		"a new Pod beside a set": {beside: objects{replicaSet("moved", 1)}, want: `{"oldSet":"ReplicaSet web-moved"}`},
 		"a running Pod beside a set whose Pods would wait too": {
 			pod: of("worker", "z", waiting), beside: objects{replicaSet("moved", 1)},
 		},
 
-		"a new Pod comes last":        {beside: objects{of("moved", "a", waiting, pending)}, want: forA},
-		"the younger one waits":       {pod: of("worker", "b", waiting), beside: objects{of("moved", "a", waiting)}, want: forA},
-		"the older one goes first":    {pod: of("worker", "b", waiting), beside: objects{of("moved", "c", waiting)}},
-		"the older one is deleted":    {pod: of("worker", "b", waiting), beside: objects{of("moved", "a", waiting, deleted(0))}},
-		"the older one cannot run":    {pod: of("worker", "b", waiting), beside: objects{of("moved", "a", waiting, pending)}},
+		"a new Pod comes last": {beside: objects{of("moved", "a", waiting, pending)}, want: forA},
+		"the younger one waits": {
+			pod: of("worker", "b", waiting), beside: objects{of("moved", "a", waiting)}, want: forA,
+		},
+		"the older one goes first": {pod: of("worker", "b", waiting), beside: objects{of("moved", "c", waiting)}},
+		"the older one is deleted": {
+			pod: of("worker", "b", waiting), beside: objects{of("moved", "a", waiting, deleted(0))},
+		},
+		"the older one cannot run": {
+			pod: of("worker", "b", waiting), beside: objects{of("moved", "a", waiting, pending)},
+		},
 		"the younger one has no exec": {pod: of("movedask", "b", waiting), beside: objects{of("worker", "a", waiting)}},
 		"the younger one runs its app anyway": {
 			pod: of("worker", "b", waiting), beside: objects{of("movedask", "c", waiting)}, want: `{"oldPod":"c"}`,

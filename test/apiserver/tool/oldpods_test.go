@@ -26,7 +26,8 @@ var _ = Describe("A Pod that waits for an old one", func() {
 		says := MatchRegexp(`web-new.*old Pod web-old`)
 		doctor := func() diagnosis { return diagnose(podlease(ctx, "doctor", "-n", ns, "-o=json")) }
 		setReady := func(status string) {
-			patch := `{"status":{"containerStatuses":[{"name":"app"}],"conditions":[{"type":"Ready","status":"` + status + `"}]}}`
+			patch := `{"status":{"containerStatuses":[{"name":"app"}],
+				"conditions":[{"type":"Ready","status":"` + status + `"}]}}`
 			Expect(pods.Patch(ctx, "web-old", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, "status")).
 				Error().NotTo(HaveOccurred())
 		}
