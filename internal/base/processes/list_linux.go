@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"strconv"
@@ -29,6 +30,22 @@ func Visible() bool {
 // skip with their own descendants.
 func Descendants(root int, skip map[int]bool) []int {
 	return VisitDescendants(root, skip, func(int) {})
+}
+
+// Descends reports whether a process or a thread is below root.
+func Descends(pid, root int) bool {
+	for pid > 1 && pid != root {
+		pid, _ = strconv.Atoi(Status(pid, "PPid")) // it may have exited
+	}
+	return pid == root && Visible()
+}
+
+// NewestPID returns the number of the last process or thread that has started in this PID namespace, or 0.
+func NewestPID() int {
+	text, _ := os.ReadFile("/proc/loadavg") // /proc may be missing
+	newest := strings.TrimSpace(string(text[bytes.LastIndexByte(text, ' ')+1:]))
+	pid, _ := strconv.Atoi(newest)
+	return pid
 }
 
 // VisitDescendants is Descendants, but also visits root and each of them before it lists their

@@ -3,6 +3,8 @@ package keeper
 import (
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -13,8 +15,11 @@ import (
 )
 
 const (
-	// maxFuseGroups bounds the work after each renewal. With 16, a starved guard misses twice as many permits.
-	maxFuseGroups = 4
+	// maxFuseGroups bounds the sockets. A PostgreSQL with its default settings has about 110 groups at most.
+	maxFuseGroups = 1024
+	// newSockets is how many of the oldest sockets a renewal replaces. It only moves the others, which takes
+	// a twentieth of the time. But TCP's timers grow with a socket's age, and a long timer is less exact.
+	newSockets = 4
 	// fuseStep rounds the time up, so that only a renewal needs new sockets, and not each reply.
 	fuseStep = 25 * time.Millisecond
 	// fuseAttempts bounds the attempts to set a socket up without a stall.
@@ -25,9 +30,11 @@ const (
 type fuseBox struct {
 	log     logr.Logger
 	connect connector
+	room    int // for so many sockets; see fuseRoom
 
-	warned   bool // the log says that a socket is missing
-	misfired bool // a fuse has blown too early, which could happen in each start
+	warned    bool // the log says that a socket is missing
+	overflown bool // it says that there is no room
+	misfired  bool // a fuse has blown too early, which could happen in each start
 }
 
 // fuse makes the kernel send SIGKILL to the process groups of one start. Under a CPU limit, any thread
@@ -38,6 +45,7 @@ type fuseBox struct {
 type fuse struct {
 	box     *fuseBox            // nil if the fuse is off or closed
 	sockets map[int]*fuseSocket // by process group; nil after a failure, until the next renewal
+	groups  []int               // the keys of sockets, that of the oldest socket first
 	at      time.Duration
 
 	blownAt time.Duration // the time of the first socket that has sent its signal on time, or 0
@@ -56,22 +64,44 @@ func fuseTime(kill time.Duration) time.Duration { return kill.Truncate(fuseStep)
 
 func (f *fuse) on() bool { return f.box != nil && !f.early }
 
-func (f *fuse) full() bool { return len(f.sockets) >= maxFuseGroups }
+// fuseRoom returns the most sockets of a fuse. It leaves three quarters of the guard's descriptors, and of the
+// local ports, which the command needs for its own connections.
+func fuseRoom() int {
+	room := maxFuseGroups
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
+		room = int(min(maxFuseGroups, files.Cur/4))
+	}
+	var first, last int
+	ports, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range") // /proc may be missing
+	if _, err := fmt.Sscan(string(ports), &first, &last); err == nil {
+		room = min(room, (last-first+1)/4)
+	}
+	return max(room, 1)
+}
 
-// mayMissGroup reports whether a group that the guard has found may lack a socket.
+// mayMissGroup reports whether a group may lack a socket. A command with many groups probably begins more of
+// them, and a starved guard does not find those.
 func (f *fuse) mayMissGroup() bool {
 	for _, socket := range f.sockets {
 		if socket == nil {
 			return true
 		}
 	}
-	return !f.on() || f.full()
+	return !f.on() || len(f.sockets) >= min(newSockets, f.box.room)
 }
 
 func (f *fuse) add(group int) {
 	_, known := f.sockets[group]
-	if f.on() && group > 0 && !known && !f.full() {
+	switch {
+	case !f.on(), group <= 0, known, !groupExists(group):
+	case len(f.sockets) < f.box.room:
 		f.replace(group)
+		f.groups = append(f.groups, group)
+	case !f.box.overflown:
+		f.box.overflown = true
+		logging.Warn(f.box.log, "the command has too many process groups for the fuse, so SIGKILL may be late for "+
+			"some while it is at its CPU limit: raise or remove that limit", "covered", f.box.room)
 	}
 }
 
@@ -83,24 +113,42 @@ func (f *fuse) set(kill time.Duration) {
 		return
 	}
 	f.at = at
-	for group := range f.sockets {
-		f.replace(group)
+	groups := f.groups
+	f.groups = make([]int, 0, len(groups))
+	var replaced []int
+	for i, group := range groups { // a starved guard pays for each system call here
+		switch socket := f.sockets[group]; {
+		case i >= newSockets && socket != nil && socket.postpone(at):
+			f.groups = append(f.groups, group)
+		case !f.dropIfEnded(group):
+			f.replace(group)
+			replaced = append(replaced, group)
+		}
 	}
+	f.groups = append(f.groups, replaced...)
 	if f.early {
 		f.close()
 	}
 }
 
+// dropEndedGroups makes room, and forgets numbers that the kernel may give to a new group.
+func (f *fuse) dropEndedGroups() {
+	f.groups = slices.DeleteFunc(f.groups, f.dropIfEnded)
+}
+
+func (f *fuse) dropIfEnded(group int) bool {
+	if groupExists(group) {
+		return false
+	}
+	f.discard(f.sockets[group])
+	delete(f.sockets, group)
+	return true
+}
+
 // replace opens the new socket first, so that a stall leaves no group without one. It closes the old
 // socket even if there is no new one, because its time is no longer the schedule's.
 func (f *fuse) replace(group int) {
-	old := f.sockets[group]
-	defer f.discard(old)
-	if !groupExists(group) { // the kernel may give its number to another process
-		delete(f.sockets, group)
-		return
-	}
-
+	defer f.discard(f.sockets[group])
 	socket, err := f.open(group)
 	f.sockets[group] = socket
 	if err != nil && !f.box.warned && groupExists(group) {
@@ -172,5 +220,6 @@ func (f *fuse) close() {
 		f.discard(socket)
 	}
 	f.sockets = nil
+	f.groups = nil
 	f.box = nil
 }

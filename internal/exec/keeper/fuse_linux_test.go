@@ -25,7 +25,8 @@ func newFuseRig(t *testing.T, killIn time.Duration, connect connector) *fuseRig 
 	t.Helper()
 	t.Parallel()
 	r := &fuseRig{t: t}
-	r.boxed = fuseBox{connect: connect, log: funcr.New(func(_, line string) { r.log.WriteString(line) }, funcr.Options{})}
+	log := funcr.New(func(_, line string) { r.log.WriteString(line) }, funcr.Options{})
+	r.boxed = fuseBox{connect: connect, log: log, room: fuseRoom()}
 	r.fuse = r.boxed.newFuse(boottime.Now() + killIn)
 	t.Cleanup(r.close)
 	return r
@@ -86,7 +87,10 @@ func TestTheFuseKillsEachGroupAtItsLastTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newFuseRig(t, 100*time.Second, unix.Connect)
-			groups := []group{r.startGroup(), r.startGroup()}
+			var groups []group
+			for range 5 * newSockets {
+				groups = append(groups, r.startGroup())
+			}
 			r.set(boottime.Now() + tt.first)
 			last := boottime.Now() + tt.last
 			r.set(last)
@@ -115,24 +119,25 @@ func TestAClosedFuseKillsNothing(t *testing.T) {
 	r.expectSurvival(g)
 }
 
-func TestAFuseGivesTheSocketOfAnEmptyGroupToTheFifthOne(t *testing.T) {
+func TestAFullFuseSaysSoAndGivesTheSocketOfAnEmptyGroupToTheNextOne(t *testing.T) {
 	r := newFuseRig(t, time.Minute, unix.Connect)
+	r.boxed.room = 2
 	first := r.startGroup()
-	for range maxFuseGroups - 1 {
-		r.startGroup()
+	r.startGroup()
+	third := r.startGroup()
+	r.startGroup()
+	if len(r.sockets) != 2 {
+		t.Errorf("%d sockets, want 2", len(r.sockets))
 	}
-	fifth := r.startGroup()
-	if len(r.sockets) != maxFuseGroups {
-		t.Errorf("%d sockets, want %d", len(r.sockets), maxFuseGroups)
-	}
+	r.expectLoggedOnce("too many process groups")
 	_ = syscall.Kill(first.id, syscall.SIGKILL)
 	r.awaitEnd(first)
 	r.set(boottime.Now() + shortestFuse)
-	r.add(fifth.id)
-	r.awaitEnd(fifth)
+	r.add(third.id)
+	r.awaitEnd(third)
 }
 
-func TestOnlyAFuseWithRoomAndAllItsSocketsMissesNoGroup(t *testing.T) {
+func TestOnlyAFuseWithFewGroupsAndAllItsSocketsMissesNoGroup(t *testing.T) {
 	r := newFuseRig(t, time.Minute, unix.Connect)
 	expect := func(what string, want bool) {
 		t.Helper()
@@ -140,16 +145,16 @@ func TestOnlyAFuseWithRoomAndAllItsSocketsMissesNoGroup(t *testing.T) {
 			t.Errorf("%s: may miss a group: got %t, want %t", what, got, want)
 		}
 	}
-	for range maxFuseGroups - 1 {
+	for range newSockets - 1 {
 		r.startGroup()
 	}
-	expect("a fuse with room", false)
+	expect("a fuse with few groups", false)
 	r.set(boottime.Now() + 2*longestFuse)
 	expect("a fuse that cannot be set", true)
 	r.set(boottime.Now() + time.Minute)
 	expect("a fuse that is set again", false)
 	r.startGroup()
-	expect("a full fuse", true)
+	expect("a fuse with many groups", true)
 	r.close()
 	expect("a fuse that is off", true)
 }
@@ -223,5 +228,22 @@ func TestAStallBeforeConnectDoesNotDelayTheFuse(t *testing.T) {
 	timeout, err := unix.GetsockoptInt(r.sockets[g.id].fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
 	if most := left - stall + tcpRounding; err != nil || time.Duration(timeout)*time.Millisecond > most {
 		t.Errorf("the timeout is %d ms (%v), want at most %s", timeout, err, most)
+	}
+}
+
+func TestARenewalOpensFewSocketsHoweverManyGroupsThereAre(t *testing.T) {
+	opened := map[int]bool{} // by local port
+	r := newFuseRig(t, time.Minute, func(fd int, to unix.Sockaddr) error {
+		opened[to.(*unix.SockaddrInet4).Port] = true
+		return unix.Connect(fd, to)
+	})
+	const groups = 10 * newSockets
+	for range groups {
+		r.startGroup()
+	}
+	clear(opened)
+	r.set(boottime.Now() + 62*time.Second)
+	if len(opened) >= groups/2 { // after a stall, a socket is opened again
+		t.Errorf("a renewal has opened %d sockets for %d groups", len(opened), groups)
 	}
 }

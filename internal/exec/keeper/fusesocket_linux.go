@@ -22,6 +22,8 @@ const (
 
 	mostHops    = 255
 	mostRetries = 127
+	// mostMoves keeps a socket below mostRetries, because each move of its time may cost a retry.
+	mostMoves = 100
 )
 
 // fuseSocket sends SIGKILL to a process group at a time, unless it is closed before.
@@ -34,6 +36,23 @@ type fuseSocket struct {
 	at time.Duration
 	// stall is how long its set-up took. The timeout counts from connect, so the signal may be that late.
 	stall time.Duration
+	began time.Duration // just before connect
+	moves int
+}
+
+// postpone moves the signal to a later time, unless that needs a new socket. TCP reads its timeout again
+// when the former one ends.
+func (s *fuseSocket) postpone(at time.Duration) (done bool) {
+	wait := at - s.began + tcpRounding
+	if at < s.at || s.stall > fuseStep || s.moves == mostMoves || wait > longestFuse {
+		return false
+	}
+	if err := unix.SetsockoptInt(s.fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(wait.Milliseconds())); err != nil {
+		return false
+	}
+	s.at = at
+	s.moves++
+	return true
 }
 
 // connector is unix.Connect, or a test's stand-in for a kernel that differs.
@@ -77,8 +96,8 @@ func (s *fuseSocket) connectInVain(connect connector) error {
 		return fmt.Errorf("bind a socket to 127.0.0.1: %w", err)
 	}
 
-	began := boottime.Now()
-	wait := max(s.at-began, 0) + tcpRounding // 0 would turn the timeout off
+	s.began = boottime.Now()
+	wait := max(s.at-s.began, 0) + tcpRounding // 0 would turn the timeout off
 	if wait > longestFuse {
 		return fmt.Errorf("the permit lasts more than %s", longestFuse)
 	}
@@ -87,7 +106,7 @@ func (s *fuseSocket) connectInVain(connect connector) error {
 		return fmt.Errorf("set the timeout of a socket: %w", err)
 	}
 	first := connect(s.fd, own)
-	s.stall = boottime.Now() - began
+	s.stall = boottime.Now() - s.began
 	if waits := errors.Is(first, unix.EINPROGRESS) && errors.Is(connect(s.fd, own), unix.EALREADY); !waits {
 		return errors.New("a connection on loopback does not wait")
 	}

@@ -75,7 +75,7 @@ var _ = Describe("A busy app at 100m", func() {
 		}
 	})
 
-	DescribeTable("whose sidecar is killed", func(ctx SpecContext, shape busyShape, lease time.Duration, promised bool) {
+	DescribeTable("whose sidecar is killed", func(ctx SpecContext, shape busyShape, lease time.Duration) {
 		var gaps []time.Duration // from the old app's last work to the next one's start
 		for len(gaps) < *busyRuns {
 			pods := startBusyPods(ctx, min(busyAtOnce, *busyRuns-len(gaps)), shape, lease)
@@ -102,15 +102,14 @@ var _ = Describe("A busy app at 100m", func() {
 		overlaps, _ := slices.BinarySearch(gaps, 0)
 		fmt.Printf("\n%s: two apps worked in %d of %d runs; gaps from %.2f to %.2f s\n",
 			CurrentSpecReport().LeafNodeText, overlaps, len(gaps), gaps[0].Seconds(), gaps[len(gaps)-1].Seconds())
-		if promised {
-			Expect(overlaps).To(BeZero())
-		}
+		Expect(overlaps).To(BeZero())
 	},
-		Entry("200 threads, TTL 10 s", busyThreads(200), 10*time.Second, true),
-		Entry("200 threads, TTL 4 s", busyThreads(200), 4*time.Second, true),
-		Entry("100 processes in one group, TTL 4 s", busyProcesses(100, 0), 4*time.Second, true),
-		Entry("20 processes in 21 groups, TTL 4 s", busyProcesses(20, 20), 4*time.Second, false),
-		Entry("100 processes in 51 groups, TTL 4 s", busyProcesses(100, 50), 4*time.Second, false),
+		Entry("200 threads, TTL 10 s", busyThreads(200), 10*time.Second),
+		Entry("200 threads, TTL 4 s", busyThreads(200), 4*time.Second),
+		Entry("100 processes in one group, TTL 4 s", busyProcesses(100, 0), 4*time.Second),
+		Entry("20 processes in 21 groups, TTL 4 s", busyProcesses(20, 20), 4*time.Second),
+		Entry("100 processes in 51 groups, TTL 4 s", busyProcesses(100, 50), 4*time.Second),
+		Entry("150 processes in 151 groups, TTL 10 s", busyProcesses(150, 150), 10*time.Second),
 	)
 
 	DescribeTable("that is healthy for 20 s", func(ctx SpecContext, shape busyShape, lease time.Duration) {
@@ -136,5 +135,8 @@ var _ = Describe("A busy app at 100m", func() {
 	},
 		Entry("200 threads, TTL 10 s", busyThreads(200), 10*time.Second),
 		Entry("48 threads, TTL 2 s", busyThreads(48), 2*time.Second),
+		Entry("150 processes in 1 group, TTL 10 s", busyProcesses(150, 0), 10*time.Second),
+		Entry("150 processes in 20 groups, TTL 10 s", busyProcesses(150, 19), 10*time.Second),
+		Entry("150 processes in 150 groups, TTL 10 s", busyProcesses(150, 149), 10*time.Second),
 	)
 })

@@ -102,6 +102,8 @@ var _ = Describe("The fuse under a CPU limit", func() {
 	},
 		Entry("in one group", worksInOneGroup, 1, SpecTimeout(behaviour.Timeout)),
 		Entry("in a second group", worksInASecondGroup, 2, SpecTimeout(behaviour.Timeout)),
+		Entry("in the last of many groups", beforeWork+"for n in $(seq 20); do setsid sleep 600 & done; setsid "+
+			workLoop+" & wait", 22, SpecTimeout(behaviour.Timeout)),
 	)
 
 	DescribeTable("starts a command again that it has killed early", func(ctx SpecContext, script string, groups int) {
