@@ -1,12 +1,9 @@
 # Values for production. Copy this file, and choose its size and zones as docs/install.md describes.
 # Give each later helm upgrade --reset-then-reuse-values.
 #
-# - It needs three machines, each with room for the requests below. With fewer, Redis Pods stay Pending.
-# - Do not add it to an installation without TLS: it would cut off the running sidecars, and their
-#   apps would stop. First turn TLS on in three steps, as docs/redis.md describes.
+# It needs three machines, each with room for the requests below. With fewer, Redis Pods stay Pending.
 quorumDefaults:
   deploy:
-    tls: {enabled: true, only: true}
     antiAffinity: hard
     # For 2500 sidecars. A server needs the CPU when all of them connect at once, so it has no CPU limit.
     # The memory limit allows 7600 connections, and a sidecar has up to two.

@@ -158,7 +158,7 @@ quorumDefaults:
   keyPrefix: ""
   # -- Namespaces that may use the quorum: a list of names, a label selector, or `all`. Empty means all, but the chart refuses that with `secretName` and `copySecret`.
   namespaces: []
-  # -- Give new sidecars port 6379 of deployed nodes, in spite of `deploy.tls.enabled`. Set it while you turn TLS on, until all Redis Pods have the new port.
+  # -- Give new sidecars and the controller port 6379 of deployed nodes, in spite of `deploy.tls.enabled`. Their passwords then cross the network in clear text. Set it before you turn TLS off.
   deferTLS: false
   deploy:
     # -- Let the chart deploy the Redis nodes. Default: true for the quorum `default` unless it has nodes.
@@ -177,8 +177,8 @@ quorumDefaults:
     # -- The program, without arguments.
     command: [redis-server]
     tls:
-      # -- Let the sidecars use TLS, on port 6380. The controller issues the certificates. Without TLS, the passwords cross the network in clear text.
-      enabled: false
+      # -- Let the sidecars and the controller use TLS, on port 6380. The controller issues the certificates. Without TLS, the passwords cross the network in clear text.
+      enabled: true
       # -- Close port 6379, which has no TLS. First restart all workloads that were started without TLS.
       only: false
     persistence:

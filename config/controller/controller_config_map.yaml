@@ -25,13 +25,14 @@ data:
         memory: "64Mi"
     quorums:
       default:
-        nodes: ["podlease-redis-default-0.podlease-redis-default.podlease-system.svc:6379","podlease-redis-default-1.podlease-redis-default.podlease-system.svc:6379","podlease-redis-default-2.podlease-redis-default.podlease-system.svc:6379"]
+        nodes: ["rediss://podlease-redis-default-0.podlease-redis-default.podlease-system.svc:6380","rediss://podlease-redis-default-1.podlease-redis-default.podlease-system.svc:6380","rediss://podlease-redis-default-2.podlease-redis-default.podlease-system.svc:6380"]
         namespaces: null
         keyPrefix: ""
         username: ""
         secretName: "podlease-redis-default"
         copySecret: true
         aclSecretName: "podlease-redis-default-acl"
+        certificate: {"dnsNames":["*.podlease-redis-default.podlease-system.svc"],"secretName":"podlease-redis-default-tls"}
     webhook:
       configuration: podlease
       secretName: podlease-webhook

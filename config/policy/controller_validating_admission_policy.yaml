@@ -66,7 +66,7 @@ spec:
   - expression: >-
       variables.kind != 'secrets' || request.operation == 'DELETE' ||
       variables.now.?type.orValue('Opaque') == 'Opaque' &&
-      (request.namespace == 'podlease-system' && object.metadata.name in ["podlease-webhook","podlease-redis-default","podlease-redis-default-acl"] ||
+      (request.namespace == 'podlease-system' && object.metadata.name in ["podlease-webhook","podlease-redis-default","podlease-redis-default-acl","podlease-redis-default-tls"] ||
       object.metadata.name in ["podlease-default"] &&
       (request.operation == 'CREATE' || variables.oldLabels[?'app.kubernetes.io/managed-by'].orValue('') == 'podlease-controller'))
     message: the controller may write only its own Secrets, of type Opaque

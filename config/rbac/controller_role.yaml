@@ -14,7 +14,7 @@ rules:
 - apiGroups: [""] # its certificate, and the originals of the quorums' credentials
   resources: [secrets]
   verbs: [get, list, watch, update]
-  resourceNames: ["podlease-webhook","podlease-redis-default","podlease-redis-default-acl"]
+  resourceNames: ["podlease-webhook","podlease-redis-default","podlease-redis-default-acl","podlease-redis-default-tls"]
 - apiGroups: [""]
   resources: [secrets]
   verbs: [create]

@@ -22,6 +22,7 @@ spec:
   ingress:
   - ports:
     - {port: redis, protocol: TCP}
+    - {port: redis-tls, protocol: TCP}
     from:
     - podSelector: {} # the controller, and other Pods of its namespace
     - namespaceSelector: {}

@@ -20,3 +20,4 @@ spec:
     app.kubernetes.io/component: redis-default
   ports:
   - {name: redis, port: 6379, targetPort: redis, protocol: TCP}
+  - {name: redis-tls, port: 6380, targetPort: redis-tls, protocol: TCP}

@@ -78,6 +78,8 @@ spec:
           --appendonly, "no",
           --protected-mode, "no", --aclfile, /etc/redis-acl/users.acl, # the file turns the default user off
           --port, "6379",
+          --tls-port, "6380", --tls-auth-clients, "no",
+          --tls-cert-file, /etc/redis-tls/tls.crt, --tls-key-file, /etc/redis-tls/tls.key,
           # These limits keep the locks, and the memory below the Pod's limit, while clients flood the node.
           --maxmemory, 44mb, --maxmemory-policy, noeviction,
           --maxmemory-clients, 28mb, --maxclients, "560",
@@ -86,6 +88,7 @@ spec:
           --busy-reply-threshold, "0"] # see the liveness probe
         ports:
         - {name: redis, containerPort: 6379, protocol: TCP}
+        - {name: redis-tls, containerPort: 6380, protocol: TCP}
         startupProbe:
           tcpSocket: {port: redis}
           periodSeconds: 1
@@ -100,9 +103,10 @@ spec:
         livenessProbe:
           exec:
             command: [redis-cli, -p, "6379", PING]
-          periodSeconds: 4
-          timeoutSeconds: 3
-          failureThreshold: 3
+          # At either port, the probe waits behind the sidecars' handshakes. A restart would begin that queue anew.
+          periodSeconds: 20
+          timeoutSeconds: 95
+          failureThreshold: 2
           terminationGracePeriodSeconds: 1
         # The node keeps serving until the sidecars count the one that was replaced before it.
         lifecycle:
@@ -123,9 +127,14 @@ spec:
         volumeMounts:
         - {name: data, mountPath: /data}
         - {name: acl, mountPath: /etc/redis-acl, readOnly: true}
+        - {name: tls, mountPath: /etc/redis-tls, readOnly: true}
       volumes:
       - name: acl # the controller creates this Secret
         secret:
           secretName: podlease-redis-default-acl
+      - name: tls # the controller creates this Secret
+        secret:
+          secretName: podlease-redis-default-tls
+          items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
       - name: data
         emptyDir: {}

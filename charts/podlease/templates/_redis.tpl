@@ -104,8 +104,9 @@ whatever size a user has given the StatefulSet since. Arguments: (list . $quorum
 
 {{/*
 Stops an upgrade that closes the port of running sidecars, which keep their addresses for life. If the live
-Service has both ports, only the plain one may close, and only when new sidecars no longer get it. The Service
-and the ACL Secret outlast an uninstall. Arguments: (list . $quorumName $quorum).
+Service has both ports, only the plain one may close, and only when new sidecars no longer get it. They get it
+with deferTLS, and while a Redis Pod lacks TLS. The Service and the ACL Secret outlast an uninstall.
+Arguments: (list . $quorumName $quorum).
 */}}
 {{- define "podlease.checkPorts" -}}
 {{- $root := index . 0 -}}
@@ -117,6 +118,13 @@ and the ACL Secret outlast an uninstall. Arguments: (list . $quorumName $quorum)
 {{- end -}}
 {{- $closesTLS := and (has 6380 $open) (not $q.deploy.tls.enabled) -}}
 {{- $injectsPlainPort := (include "podlease.installedQuorum" . | fromJson).nodes | join "," | hasSuffix ":6379" -}}
+{{- range until (len $q.nodes) -}}
+{{- range lookup "v1" "Pod" $root.Release.Namespace (printf "%s-%d" $q.redis .) | dig "spec" "containers" list -}}
+{{- if and (eq .name "redis") (not (contains `"redis-tls"` (toJson .ports))) -}}
+{{- $injectsPlainPort = true -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- $closesPlain := and (has 6379 $open) (or (not (has 6380 $open)) $injectsPlainPort) $q.deploy.tls.only -}}
 {{- if and (or $closesTLS $closesPlain) (include "podlease.hasNamespaceUser" (list $root $q)) -}}
 {{- $keep := ternary "pass the values of the installation that has left these Redis Pods, because --reuse-values cannot find them" "keep your values with --reuse-values" $root.Release.IsInstall -}}

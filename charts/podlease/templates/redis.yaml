@@ -149,19 +149,22 @@ spec:
         # reply, because busy-reply-threshold is 0, and it ignores SIGTERM.
         livenessProbe:
           {{- if $tls.only }}
-          # The probe's handshake waits behind those of all sidecars, and a restart would begin that queue anew.
           # A full node closes connections with TLS without a reply. Only a timeout is bad: 124, or 143 in BusyBox.
           # It must come before the 127 s after which Linux stops connecting to a node that accepts nothing.
           # The probe uses the server's CPU, so it is rare. Without --cacert, it would load all of the system's CAs.
           exec:
             command: [sh, -c, "timeout 90 redis-cli --tls --insecure --cacert /etc/redis-tls/tls.crt -p 6380 PING;
               case $? in 124|143) exit 1;; esac"]
+          {{- else }}
+          exec:
+            command: [redis-cli, -p, "6379", PING]
+          {{- end }}
+          {{- if $tls.enabled }}
+          # At either port, the probe waits behind the sidecars' handshakes. A restart would begin that queue anew.
           periodSeconds: 20
           timeoutSeconds: 95
           failureThreshold: 2
           {{- else }}
-          exec:
-            command: [redis-cli, -p, "6379", PING]
           periodSeconds: 4
           timeoutSeconds: 3
           failureThreshold: 3

@@ -33,7 +33,7 @@ tests:
   documentSelector: {path: metadata.name, value: podlease-redis-default}
   set: {hostNetwork: true}
   asserts:
-  - equal: {path: spec.ingress, value: [{ports: [{port: redis, protocol: TCP}]}]}
+  - equal: {path: spec.ingress, value: [{ports: [{port: redis, protocol: TCP}, {port: redis-tls, protocol: TCP}]}]}
 - it: open the Redis nodes only to the given addresses of Kubernetes nodes
   documentSelector: {path: metadata.name, value: podlease-redis-default}
   set: {hostNetwork: true, networkPolicy.nodeCIDRs: [10.0.0.0/16]}

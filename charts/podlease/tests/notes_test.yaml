@@ -8,11 +8,15 @@ tests:
   asserts:
   - matchRegexRaw: {pattern: "WARNING: it has no Secret"}
   - matchRegexRaw: {pattern: "WARNING: one Redis node"}
-- it: say that passwords cross the network in clear text
+- it: name no clear text with the defaults
+  asserts:
+  - notMatchRegexRaw: {pattern: "clear text"}
+- it: say that passwords cross the network in clear text without TLS
+  set: {quorums.default.deploy.tls.enabled: false}
   asserts:
   - matchRegexRaw: {pattern: "clear text.*\\n.*redis.md#turn-tls-on"}
 - it: name the next step while TLS is deferred
-  set: {quorums.default: {deferTLS: true, deploy: {tls: {enabled: true}}}}
+  set: {quorums.default: {deferTLS: true}}
   asserts:
   - matchRegexRaw: {pattern: "clear text.*\\nquorums.default.deferTLS=false"}
 - it: name the value that must change in steps, so that nobody thinks of Kubernetes' nodes

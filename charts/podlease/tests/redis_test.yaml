@@ -72,7 +72,6 @@ tests:
         labelSelector:
           matchLabels: {app.kubernetes.io/name: podlease, app.kubernetes.io/instance: podlease, app.kubernetes.io/component: redis-default}
 - it: keeps the port without TLS open while running workloads use it
-  set: {quorums.default.deploy.tls.enabled: true}
   documentSelector: {path: kind, value: Service}
   asserts:
   - lengthEqual: {path: spec.ports, count: 2}

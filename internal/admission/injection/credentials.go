@@ -14,10 +14,12 @@ import (
 // Secret, and the sidecar reads its files.
 type secretFile struct{ key, flag string }
 
+const authorityKey = "ca.crt"
+
 var secretFlags = []secretFile{
 	{"username", "username-file"},
 	{"password", "password-file"},
-	{"ca.crt", "tls-ca-file"},
+	{authorityKey, "tls-ca-file"},
 	{"tls.crt", "tls-cert-file"},
 	{"tls.key", "tls-key-file"},
 }
@@ -38,6 +40,14 @@ func SecretKeys(data map[string][]byte) []string {
 		out = append(out, own[:min(len(own), maxNodeKeys)]...)
 	}
 	return out
+}
+
+// WithPlainNodes returns the settings for addresses without TLS. A sidecar refuses to start with an
+// authority that no address uses.
+func (q QuorumSettings) WithPlainNodes(addresses []string) QuorumSettings {
+	q.Nodes = addresses
+	q.SecretKeys = slices.DeleteFunc(slices.Clone(q.SecretKeys), func(key string) bool { return key == authorityKey })
+	return q
 }
 
 // secretArgs returns the sidecar's flags for the quorum's Secret, and the keys that no flag uses.

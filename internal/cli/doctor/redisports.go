@@ -12,10 +12,8 @@ import (
 
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/placement"
+	"github.com/podlease/podlease/internal/pod/redisports"
 )
-
-// The ports that the chart can give its Redis Pods.
-const plainPort, tlsPort int32 = 6379, 6380
 
 // reportClosedPorts reports the sidecars that use a port which their Redis Pods lack, and returns
 // these addresses. The chart refuses such values, but it cannot check a rollback or a sync of Argo CD.
@@ -23,8 +21,8 @@ func (e *examination) reportClosedPorts() (addresses sets.Set[string]) {
 	byQuorum := e.redisPodsByQuorum()
 	addresses = sets.New[string]()
 	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
-		addresses.Insert(e.reportClosedPort(quorum, byQuorum[quorum], plainPort, "without TLS")...)
-		addresses.Insert(e.reportClosedPort(quorum, byQuorum[quorum], tlsPort, "with TLS")...)
+		addresses.Insert(e.reportClosedPort(quorum, byQuorum[quorum], redisports.Plain, "without TLS")...)
+		addresses.Insert(e.reportClosedPort(quorum, byQuorum[quorum], redisports.TLS, "with TLS")...)
 	}
 	return addresses
 }
@@ -34,7 +32,7 @@ func (e *examination) reportClosedPort(quorum string, pods []*corev1.Pod, port i
 	var lacking []string
 	cutOff := sets.New[string]()
 	for _, p := range pods {
-		if declaresPort(p, port) {
+		if redisports.Declares(&p.Spec, port) {
 			continue
 		}
 		address := addressOf(p, port)
@@ -67,9 +65,9 @@ func (e *examination) plainPorts(context.Context) (success string, err error) {
 			e.diagnosis.Add(redischeck.Check{
 				Name: "redis-plain-port", Verdict: redischeck.Fit, Docs: redisPortClosed.docs(),
 				Found: fmt.Sprintf("these workloads still use port %d (without TLS) of quorum %s: %s",
-					plainPort, quorum, strings.Join(workloads, ", ")),
-				Advice: "when all Redis Pods have the TLS port, turn the chart's deferTLS off if it is on; then restart " +
-					"these workloads with kubectl rollout restart, and let Jobs end, before you set tls.only",
+					redisports.Plain, quorum, strings.Join(workloads, ", ")),
+				Advice: "they send their passwords in clear text: when all Redis Pods have the TLS port and deferTLS is off, " +
+					"restart these workloads with kubectl rollout restart, and let Jobs end, before you set tls.only",
 			})
 		}
 	}
@@ -80,10 +78,10 @@ func (e *examination) plainPorts(context.Context) (success string, err error) {
 func (e *examination) workloadsWithoutTLS(redis []*corev1.Pod) []string {
 	workloads := sets.New[string]()
 	for _, p := range redis {
-		if !declaresPort(p, plainPort) || !declaresPort(p, tlsPort) {
+		if !redisports.Declares(&p.Spec, redisports.Plain) || !redisports.Declares(&p.Spec, redisports.TLS) {
 			continue
 		}
-		for _, c := range e.sidecarsOf(addressOf(p, plainPort)) {
+		for _, c := range e.sidecarsOf(addressOf(p, redisports.Plain)) {
 			workloads.Insert(c.Workload)
 		}
 	}
@@ -102,10 +100,4 @@ func (e *examination) redisPodsByQuorum() map[string][]*corev1.Pod {
 
 func addressOf(redis *corev1.Pod, port int32) string {
 	return fmt.Sprintf("%s:%d", hostOf(redis), port)
-}
-
-func declaresPort(pod *corev1.Pod, port int32) bool {
-	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
-		return slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == port })
-	})
 }

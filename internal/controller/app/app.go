@@ -43,6 +43,7 @@ import (
 	"github.com/podlease/podlease/internal/controller/config"
 	"github.com/podlease/podlease/internal/controller/conflicts"
 	"github.com/podlease/podlease/internal/controller/machines"
+	"github.com/podlease/podlease/internal/controller/plainport"
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/controller/roles"
 	"github.com/podlease/podlease/internal/controller/spread"
@@ -69,6 +70,7 @@ type app struct {
 	bindings   map[string]cache.Cache
 	quorums    map[string]tenants.QuorumAccess // without their Users
 	namespaces *tenants.Namespaces             // for the webhooks, which only read
+	plainPort  *plainport.Chooser
 	machines   *machines.Controller
 	pauses     roles.Pauses
 	caches     []kindCache
@@ -111,7 +113,7 @@ func Run(ctx context.Context, opt *config.Options, version string, out *logging.
 		return err
 	}
 	for _, step := range []func() error{
-		a.newManager, a.addIndexes, a.addNamespaces, a.addPauses, a.addMachines, a.addTerms, a.addServers,
+		a.newManager, a.addIndexes, a.addPlainPort, a.addNamespaces, a.addPauses, a.addMachines, a.addTerms, a.addServers,
 	} {
 		if err := step(); err != nil {
 			return err

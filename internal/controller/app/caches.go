@@ -40,17 +40,21 @@ type kindCache struct {
 // controller has no right to read objects with other names.
 func (a *app) cacheOf(object client.Object, namespace, name string, transform toolscache.TransformFunc) (cache.Cache,
 	error) {
-	options := cache.Options{
-		Scheme: a.scheme, Mapper: a.manager.GetRESTMapper(), HTTPClient: a.manager.GetHTTPClient(),
+	return a.addCache(object, namespace, cache.Options{
 		DefaultFieldSelector: fields.OneTermEqualSelector("metadata.name", name),
 		DefaultTransform:     transform,
-	}
+	})
+}
+
+// addCache returns a cache of the objects that the options select. A replica is not ready without it.
+func (a *app) addCache(object client.Object, namespace string, options cache.Options) (cache.Cache, error) {
+	options.Scheme, options.Mapper, options.HTTPClient = a.scheme, a.manager.GetRESTMapper(), a.manager.GetHTTPClient()
 	if namespace != "" {
 		options.DefaultNamespaces = map[string]cache.Config{namespace: {}}
 	}
 	c, err := newSharedCache(a.rest, options)
 	if err != nil {
-		return nil, fmt.Errorf("create the cache of %T %s: %w", object, name, err)
+		return nil, fmt.Errorf("create the cache of %T: %w", object, err)
 	}
 	a.caches = append(a.caches, kindCache{c, object})
 	return c, a.manager.Add(inAllReplicas{c})

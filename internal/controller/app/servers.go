@@ -131,7 +131,7 @@ func (a *app) webhooks() (http.Handler, error) {
 	mux.Handle(webhook.InjectPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Pods{
 		Settings: settings, Quorums: a.namespaces, Conflicts: check, Paused: a.pauses.Paused, Live: a.live,
 		Cached: limitRanges, Metrics: webhook.NewMetrics(metrics.Registry), Log: a.log.WithName("pods"),
-		Waits: checker.Waits,
+		Waits: checker.Waits, PlainNodes: a.plainPort.ForSidecar,
 	}})
 	mux.Handle(webhook.CheckPath, &admission.Webhook{LogConstructor: silent, Handler: &webhook.Workloads{
 		Settings: settings, Quorums: a.namespaces, Conflicts: check, Live: a.live, Log: a.log.WithName("workloads"),

@@ -6,15 +6,31 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
 	"github.com/podlease/podlease/internal/controller/config"
+	"github.com/podlease/podlease/internal/controller/plainport"
 	"github.com/podlease/podlease/internal/controller/redisusers"
 	"github.com/podlease/podlease/internal/controller/tenants"
 	"github.com/podlease/podlease/internal/controller/webhook/certificates"
+	"github.com/podlease/podlease/internal/pod/placement"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
+
+// addPlainPort follows the Redis Pods in every replica, because the webhook needs their ports.
+func (a *app) addPlainPort() error {
+	components, err := labels.Parse(placement.Selector)
+	if err != nil {
+		return err
+	}
+	pods, err := a.addCache(&corev1.Pod{}, a.Namespace, cache.Options{
+		DefaultLabelSelector: components, DefaultTransform: cache.TransformStripManagedFields(),
+	})
+	a.plainPort = &plainport.Chooser{Cached: pods, Live: a.live, Namespace: a.Namespace, Quorums: a.File.Quorums}
+	return err
+}
 
 // addNamespaces adds the caches that the webhooks and all terms share.
 func (a *app) addNamespaces() error {
@@ -95,6 +111,7 @@ func (a *app) newUsers(name string, c config.Quorum, registry prometheus.Registe
 		if err != nil {
 			return nil, err
 		}
+		node.Plain = a.plainPort.ForController
 		options.Nodes = append(options.Nodes, node)
 	}
 	return tenants.NewRedisUsers(options, registry), nil

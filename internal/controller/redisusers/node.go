@@ -27,6 +27,9 @@ const (
 // Node is a client of one Redis server, with one connection. It logs in as [Controller].
 type Node struct {
 	Address string
+	// Plain may be nil. For a server that lacks its TLS port yet, it returns the host and the port to use
+	// instead, and otherwise "". The node calls it before each connection to an address with TLS.
+	Plain func(ctx context.Context, address string) (string, error)
 
 	client *redis.Client
 	login  atomic.Pointer[login] // for the next connection
@@ -86,6 +89,15 @@ func NewNode(address string) (*Node, error) {
 // dialTLS trusts the authorities that are known when it connects.
 func (n *Node) dialTLS(base *tls.Config) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if n.Plain != nil {
+			plain, err := n.Plain(ctx, n.Address)
+			if err != nil {
+				return nil, err
+			}
+			if plain != "" {
+				return (&net.Dialer{}).DialContext(ctx, network, plain)
+			}
+		}
 		config := base.Clone()
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(n.login.Load().authorities) {

@@ -66,6 +66,9 @@ type Pods struct {
 	Waits func(ctx context.Context, pods ...*corev1.Pod) (conflicts.Waits, error)
 	// Paused reports whether a lock is paused in a namespace. Its new Pods then start paused.
 	Paused func(ctx context.Context, namespace, lock string) (bool, error)
+	// PlainNodes returns the addresses without TLS that a new sidecar needs while TLS is turned on for a
+	// quorum, or nil.
+	PlainNodes func(ctx context.Context, quorum string) ([]string, error)
 	// Live reads without a cache, because a cache often does not have a new Job yet.
 	Live client.Reader
 	// Cached reads the LimitRanges, which the injection of each Pod needs.
@@ -171,8 +174,8 @@ func wantsSidecar(pod *corev1.Pod) bool {
 	return wanted && len(errs) == 0
 }
 
-// settingsFor returns the settings with the Secret's keys of the Pod's quorum. It ignores a quorum
-// that does not exist, because the injection refuses it.
+// settingsFor returns the settings with the addresses and the Secret's keys of the Pod's quorum. It
+// ignores a quorum that does not exist, because the injection refuses it.
 func (p *Pods) settingsFor(ctx context.Context, namespace string, pod *corev1.Pod) (injection.Settings, error) {
 	if !wantsSidecar(pod) {
 		return p.Settings, nil
@@ -186,7 +189,11 @@ func (p *Pods) settingsFor(ctx context.Context, namespace string, pod *corev1.Po
 	if quorum.SecretKeys, err = p.Quorums.SecretKeys(ctx, namespace, name); err != nil {
 		return settings, err
 	}
-	return settings.WithQuorum(name, quorum), nil
+	plain, err := p.PlainNodes(ctx, name)
+	if plain != nil {
+		quorum = quorum.WithPlainNodes(plain)
+	}
+	return settings.WithQuorum(name, quorum), err
 }
 
 // withAccess sets Forbidden for the quorum that the annotations name, if the namespace may not use

@@ -36,7 +36,7 @@ func (q *quorums) MayUse(_ context.Context, namespace, quorum string) (bool, err
 }
 
 func (q *quorums) SecretKeys(context.Context, string, string) ([]string, error) {
-	return []string{"password"}, q.err
+	return []string{"password", "ca.crt"}, q.err
 }
 
 func settings() injection.Settings {
@@ -57,9 +57,10 @@ type hook struct {
 func newHook(live client.Reader) *hook {
 	h := &hook{quorums: &quorums{}, registry: prometheus.NewRegistry()}
 	h.Pods = webhook.Pods{Conflicts: noConflict, Settings: settings(), Quorums: h.quorums, Live: live,
-		Waits:  func(context.Context, ...*corev1.Pod) (conflicts.Waits, error) { return nil, nil },
-		Paused: func(context.Context, string, string) (bool, error) { return false, nil },
-		Cached: fake.NewClientBuilder().Build(), Metrics: webhook.NewMetrics(h.registry), Log: logr.Discard()}
+		Waits:      func(context.Context, ...*corev1.Pod) (conflicts.Waits, error) { return nil, nil },
+		PlainNodes: func(context.Context, string) ([]string, error) { return nil, nil },
+		Paused:     func(context.Context, string, string) (bool, error) { return false, nil },
+		Cached:     fake.NewClientBuilder().Build(), Metrics: webhook.NewMetrics(h.registry), Log: logr.Discard()}
 	return h
 }
 
@@ -119,6 +120,16 @@ func TestAnnotatedPodGetsTheSidecar(t *testing.T) {
 	}
 	if n := testutil.CollectAndCount(h.registry, "podlease_admission_duration_seconds"); n != 1 {
 		t.Errorf("%d histograms", n)
+	}
+}
+
+func TestPodGetsThePlainPortAndNoAuthorityWhileRedisLacksTLS(t *testing.T) {
+	h := newHook(fake.NewClientBuilder().Build())
+	h.PlainNodes = func(context.Context, string) ([]string, error) { return []string{"plain:6379"}, nil }
+	patch := string(raw(t, h.Handle(t.Context(), creation(t, pod("inject", "true"))).Patches).Raw)
+	if !strings.Contains(patch, `"--redis=plain:6379"`) || !strings.Contains(patch, "--password-file") ||
+		strings.Contains(patch, "--tls-ca-file") {
+		t.Errorf("patch %s, want the plain address, the password, and no authority", patch)
 	}
 }
 

@@ -73,8 +73,8 @@ func ControllerConfig(nodes ...string) (string, error) {
 	}
 	replace := []string{"podlease-webhook.podlease-system.svc", "localhost"}
 	for n, node := range nodes {
-		replace = append(replace, fmt.Sprintf("podlease-redis-default-%d.podlease-redis-default.%s.svc:6379", n, System),
-			node)
+		deployed := fmt.Sprintf("rediss://podlease-redis-default-%d.podlease-redis-default.%s.svc:6380", n, System)
+		replace = append(replace, deployed, node)
 	}
 	return strings.NewReplacer(replace...).Replace(shipped.Data["config.yaml"]), nil
 }

@@ -15,43 +15,53 @@ const (
 )
 
 func refusesClosedPort(i installation) {
-	const slip, bothPorts = "--set=replicaCount=3", "--set=quorums.default.deploy.tls.only=false"
+	const slip, off = "--set=replicaCount=3", "--set=" + withoutTLS
+	const only = "--set=quorums.default.deploy.tls.only=true"
 	refusal := func(steps string) OmegaMatcher {
 		return MatchError(And(ContainSubstring("--reuse-values"), ContainSubstring("docs/redis.md#"+steps)))
 	}
 	defer i.kubectl("delete", "secret", aclSecret, "--ignore-not-found")
 
-	i.installReleased(release.Last(), production)
+	i.installReleased(release.Last(), "--set="+strings.Join(onlyTLS, ","))
 	i.writeUsers("shop")
-	i.Expect(i.tryInstall(chart, slip)).To(refusal("turn-tls-off"), "the file of values is forgotten")
+	i.Expect(i.tryInstall(chart, off)).To(refusal("turn-tls-off"))
 	i.install(chart, slip, "--reset-then-reuse-values") // as make install does
 	i.Expect(i.redisPorts()).To(ConsistOf("6380"))
 
 	i.helm("uninstall", "podlease")
-	i.Expect(i.tryInstall(chart, "--reuse-values")).To(refusal("turn-tls-off"), "the kept Pods run")
-	i.install(chart, production, bothPorts)
+	i.Expect(i.tryInstall(chart, off)).To(refusal("turn-tls-off"), "the kept Pods run")
+	i.install(chart)
 	i.Expect(i.redisPorts()).To(ConsistOf("6379", "6380"))
-	i.Expect(i.tryInstall(chart, slip)).To(refusal("turn-tls-off"), "new sidecars use TLS")
+
+	redisTemplate := []string{"get", "statefulset/podlease-redis-default", "--output=jsonpath={.spec.template}"}
+	before := i.kubectl(redisTemplate...)
+	i.install(chart, "--set=quorums.default.deferTLS=true")
+	i.Expect(i.controllerConfig()).NotTo(ContainSubstring("rediss://"))
+	i.Expect(i.kubectl(redisTemplate...)).To(Equal(before), "deferTLS must restart no Redis Pod")
+	i.Expect(i.tryInstall(chart, only)).To(refusal("turn-tls-on"), "new sidecars get the plain port")
 
 	i.follow(documented(i.t, "redis.md", "Turn TLS off", "sh")...)
 	i.Expect(i.redisPorts()).To(ConsistOf("6379"))
-	i.Expect(i.tryInstall(chart, production)).To(refusal("turn-tls-on"))
+	i.Expect(i.tryInstall(chart, only)).To(refusal("turn-tls-on"))
 
 	steps := documented(i.t, "redis.md", "Turn TLS on", "sh")
 	i.follow(steps[0])
 	i.Expect(i.redisPorts()).To(ConsistOf("6379", "6380"))
-	i.Expect(i.controllerConfig()).NotTo(ContainSubstring("rediss://"), "the Redis Pods do not have that port yet")
-	i.Expect(i.tryInstall(chart, production)).To(refusal("turn-tls-on"), "step 2 is skipped")
-	redisTemplate := []string{"get", "statefulset/podlease-redis-default", "--output=jsonpath={.spec.template}"}
-	before := i.kubectl(redisTemplate...)
-	i.follow(steps[1])
 	i.Expect(i.controllerConfig()).To(ContainSubstring("rediss://"))
-	i.Expect(i.kubectl(redisTemplate...)).To(Equal(before), "step 2 must restart no Redis Pod")
-	i.follow(steps[2])
+	i.refusesWhileAPodLacksTLS(only, refusal("turn-tls-on"))
+	i.follow(steps[1])
 	i.Expect(i.redisPorts()).To(ConsistOf("6380"))
 
 	i.writeUsers()
-	i.Expect(i.tryInstall(chart, slip)).To(Succeed(), "no namespace has sidecars")
+	i.Expect(i.tryInstall(chart, off)).To(Succeed(), "no namespace has sidecars")
+}
+
+func (i installation) refusesWhileAPodLacksTLS(flag string, refusal OmegaMatcher) {
+	const pod = "podlease-redis-default-0"
+	i.kubectl("run", pod, "--image=redis", `--overrides={"spec": {"containers": [
+		{"name": "redis", "image": "redis", "ports": [{"name": "redis", "containerPort": 6379}]}]}}`)
+	defer i.kubectl("delete", "pod", pod)
+	i.Expect(i.tryInstall(chart, flag)).To(refusal, "a Redis Pod lacks TLS")
 }
 
 // writeUsers writes the ACL Secret as the controller does.

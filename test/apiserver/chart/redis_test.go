@@ -75,6 +75,12 @@ func startRedis(t *testing.T, files map[string][]byte, values ...string) *redisP
 	}
 	p.here = strings.NewReplacer(moved...)
 	put(t, p.here.Replace("/etc/redis-acl/users.acl"), users)
+	if rendered := template(t, values...); files["/etc/redis-tls/tls.crt"] == nil && nodeCertificate.Match(rendered) {
+		certificate, _ := issueCertificate(t, rendered)
+		for path, content := range certificate {
+			put(t, p.here.Replace(path), string(content))
+		}
+	}
 	for path, content := range files {
 		put(t, p.here.Replace(path), string(content))
 	}
@@ -379,7 +385,7 @@ func (p *redisPod) connectOften() error {
 // error.
 func TestTheLivenessProbeFailsWhileAScriptLoops(t *testing.T) {
 	t.Parallel()
-	p := startRedis(t, nil)
+	p := startRedis(t, nil, withoutTLS) // with TLS, the same command gets more time
 	c, err := p.dial()
 	if err != nil {
 		t.Fatal(err)
@@ -398,6 +404,17 @@ func TestTheLivenessProbeFailsWhileAScriptLoops(t *testing.T) {
 		t.Errorf("the kubelet restarts the node after up to %d s, want 20 s", took)
 	}
 }
+
+// The handshakes of 400 sidecars delay a server with 50m by half a minute, at each of its ports.
+func TestTheDefaultLivenessProbeWaitsBehindHandshakes(t *testing.T) {
+	t.Parallel()
+	probe := redisContainer(t).LivenessProbe
+	if waits := probe.FailureThreshold * probe.TimeoutSeconds; waits < 180 {
+		t.Errorf("the kubelet restarts a busy node after %d s, want 3 minutes", waits)
+	}
+}
+
+const withoutTLS = "quorums.default.deploy.tls.enabled=false"
 
 var (
 	onlyTLS         = []string{"quorums.default.deploy.tls.enabled=true", "quorums.default.deploy.tls.only=true"}
@@ -440,10 +457,19 @@ func issueCertificate(t *testing.T, rendered []byte) (files map[string][]byte, a
 // address.
 func TestSidecarsUseTLSWithDeployedNodes(t *testing.T) {
 	t.Parallel()
-	rendered := template(t, onlyTLS...)
+	t.Run("by default", func(t *testing.T) { holdWithTLS(t) })
+	t.Run("with tls.only", func(t *testing.T) { holdWithTLS(t, onlyTLS...) })
+}
+
+func holdWithTLS(t *testing.T, values ...string) {
+	t.Parallel()
+	rendered := template(t, values...)
 	address := string(nodeAddress.Find(rendered))
+	if address == "" {
+		t.Fatal("sidecars get no address with TLS")
+	}
 	files, authorities := issueCertificate(t, rendered)
-	p := startRedis(t, files, onlyTLS...)
+	p := startRedis(t, files, values...)
 	var sidecar nodes.Settings
 	flags := settings.NewFlags("sidecar")
 	sidecar.AddFlags(flags)
@@ -473,8 +499,7 @@ func TestSidecarsUseTLSWithDeployedNodes(t *testing.T) {
 // With TLS, the probe waits behind the handshakes of all sidecars.
 func TestTheLivenessProbeWithTLSWaitsForASlowNodeButNotForever(t *testing.T) {
 	t.Parallel()
-	files, _ := issueCertificate(t, template(t, onlyTLS...))
-	p := startRedis(t, files, onlyTLS...)
+	p := startRedis(t, nil, onlyTLS...)
 	// The probe's time runs faster here, so that the test does not take minutes.
 	const speed = 90
 	script := &p.container.LivenessProbe.Exec.Command[2]

@@ -148,7 +148,7 @@ func TestChartExplainsWrongValues(t *testing.T) {
 		"quorums.default.nodes={a:1},quorums.default.deploy.enabled=true": "not both",
 		"quorums.default.secretName=x":                                    "made by the controller",
 		"quorums.default.copySecret=false":                                "only it can write the Secrets",
-		"quorums.default.deploy.tls.only=true":                            "set deploy.tls.enabled=true too",
+		withoutTLS + ",quorums.default.deploy.tls.only=true":              "set deploy.tls.enabled=true too",
 		"quorums.default.deploy.resources.limits.memory=64MB":             "/quorums/default/deploy/resources/limits/memory",
 		"sidecar.quarantine=1m":                                           "deploy.minReadySeconds: 45 is less",
 		"webhook.certificate.caBundle=PEM":                                "set webhook.certificate.secretName too",

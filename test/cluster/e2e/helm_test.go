@@ -2,14 +2,12 @@ package e2e_test
 
 import (
 	"context"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -60,7 +58,7 @@ var _ = Describe("The packaged chart", Label("helm"), ownCluster, func() {
 		w.waitReply(ctx, true)
 	}, SpecTimeout(4*timeout))
 
-	It("has values for production, with which Redis has three machines and accepts only TLS", specOfProduction,
+	It("has values for production, with which Redis has three machines", specOfProduction,
 		SpecTimeout(3*timeout))
 
 	It("refuses to close the port of running sidecars, and the runbook repairs a rollback that does", specOfClosedPort,
@@ -80,10 +78,6 @@ func specOfProduction(ctx context.Context) {
 	helm(ctx, "install", "podlease", archive, "--create-namespace", "--wait", "--values", filepath.Join(dir, values),
 		"--set", strings.Join(slices.Concat(images, quickRedis), ","))
 	Expect(fieldOfRedisPods(ctx, "spec.nodeName")).To(ConsistOf("node1", "node2", "node3"))
-	for _, address := range fieldOfRedisPods(ctx, "status.podIP") {
-		Expect((&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(address, "6379"))).Error().
-			To(MatchError(syscall.ECONNREFUSED))
-	}
 
 	w := workload{"production", "orders"}
 	newNamespace(ctx, w.namespace)
@@ -107,16 +101,17 @@ func specOfClosedPort(ctx context.Context) {
 	}
 
 	By("TLS before the first workload")
-	install(ctx, quickRedis...)
-	helm(ctx, append(installArgs(quickRedis...), "--values", chart+"/values-production.yaml")...)
+	withoutTLS := append([]string{"quorums.default.deploy.tls.enabled=false"}, quickRedis...)
+	install(ctx, withoutTLS...)
+	helm(ctx, append(installArgs(quickRedis...), "--set=quorums.default.deploy.tls.only=true")...)
 	replaceRedisAtOnce()
 	newNamespace(ctx, w.namespace)
 	w.deploy(ctx, 2, "inject", "true")
 	w.serve(ctx)
 	w.waitReply(ctx, true)
 
-	By("an upgrade without the file of values")
-	Expect(testcluster.Run(ctx, "", "helm", installArgs(quickRedis...)...)).Error().
+	By("an upgrade without TLS")
+	Expect(testcluster.Run(ctx, "", "helm", installArgs(withoutTLS...)...)).Error().
 		To(MatchError(ContainSubstring("--reuse-values")))
 
 	By("a rollback to the revision without TLS")

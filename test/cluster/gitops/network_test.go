@@ -112,8 +112,10 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 	It("moves a running workload to TLS, and then closes the port without it", func(ctx context.Context) {
 		w := start(ctx, false, documentedPolicy(ctx))
 		rolledOut(ctx, shop, orders)
+		shell(ctx, documented("redis.md", "Turn TLS off")[0])
+		rolledOut(ctx, shop, orders)
 		steps := documented("redis.md", "Turn TLS on")
-		Expect(steps).To(HaveLen(3))
+		Expect(steps).To(HaveLen(2))
 
 		// The Redis Pods keep their old ports until the partition is gone, however slow this machine is.
 		partition := func(first string) {
@@ -121,11 +123,12 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 				"--patch=spec: {updateStrategy: {rollingUpdate: {partition: "+first+"}}}")
 		}
 		partition("3")
-		shell(ctx, steps[0])
+		upgrade, _, _ := strings.Cut(steps[0], "&&")
+		shell(ctx, upgrade)
 		rolledOut(ctx, system, "deployment/podlease-controller")
 		eventuallyGet(ctx, system, "pods", "{..deletionTimestamp}").Should(BeEmpty())
 
-		By("replacing all Pods of the workload during step 1")
+		By("replacing all Pods of the workload before Redis has TLS")
 		kubectl(ctx, "delete", "pods", "--namespace", shop, "--selector=app=orders")
 		before := w.works(ctx)
 		Expect(get(ctx, system, "pods", "{..containerPort}")).NotTo(ContainSubstring("6380"))
@@ -133,9 +136,9 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 		rolledOut(ctx, system, "statefulset/podlease-redis-default")
 		w.staysIn(ctx, before)
 
-		shell(ctx, steps[1])
+		shell(ctx, steps[0])
 		before = w.works(ctx)
-		shell(ctx, steps[2])
+		shell(ctx, steps[1])
 		w.staysIn(ctx, before)
 		Expect(testcluster.Run(ctx, "", "kubectl", "exec", redisPod(0), "--namespace", system, "--", "redis-cli", "PING")).
 			Error().To(MatchError(ContainSubstring("Connection refused")))

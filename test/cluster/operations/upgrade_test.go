@@ -12,6 +12,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/lease/cause"
+	"github.com/podlease/podlease/internal/pod/podview"
 	"github.com/podlease/podlease/internal/testkit/journal"
 	"github.com/podlease/podlease/internal/testkit/release"
 	"github.com/podlease/podlease/internal/testkit/testcluster"
@@ -70,6 +71,14 @@ func (r *run) upgradeAndReturn(today *cluster, flags ...string) {
 			r.Expect(today.upgrade(r.t.Context(), "--wait", "--timeout=10m", flag)).To(Succeed())
 		})
 	}
+	r.Expect(r.redisFlags()).To(And(ContainSubstring("rediss://"), Not(ContainSubstring(":6379"))))
+
+	// The release's Redis has no TLS, so the sidecars must leave that port before a rollback.
+	r.changeAndRestart(func() {
+		r.log("helm upgrade with deferTLS")
+		r.Expect(today.upgrade(r.t.Context(), "--wait", "--set=quorumDefaults.deferTLS=true")).To(Succeed())
+		r.awaitOldControllers()
+	})
 	r.changeAndRestart(func() {
 		r.log("helm rollback")
 		r.must("", "helm", "rollback", "podlease", released, "--namespace", system, "--wait", "--timeout=10m")
@@ -131,6 +140,23 @@ func (r *run) spareStandby(w workload) corev1.Pod {
 	})
 	r.Expect(i).NotTo(Equal(-1), "the scheduler has put all standbys on one machine")
 	return pods[i]
+}
+
+// awaitOldControllers returns when no deleted controller can inject its settings.
+func (r *run) awaitOldControllers() {
+	r.Eventually(func() (string, error) {
+		return testcluster.Run(r.t.Context(), "", "kubectl", "get", "pods", "--namespace", system,
+			"--selector=app.kubernetes.io/component=controller", "--output=jsonpath={..deletionTimestamp}")
+	}).WithTimeout(time.Minute).WithPolling(time.Second).Should(BeEmpty())
+}
+
+// redisFlags returns the Redis addresses of the running workloads.
+func (r *run) redisFlags() (flags string) {
+	for _, w := range []workload{ranked, server} {
+		holder, standby := r.holderAndStandby(w)
+		flags += podview.Flag(&holder, "redis") + " " + podview.Flag(&standby, "redis") + " "
+	}
+	return flags
 }
 
 // revision returns the number of the installed revision of the chart.

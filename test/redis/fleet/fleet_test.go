@@ -29,22 +29,24 @@ const (
 	aftermath = 20 * time.Second
 )
 
-var tlsOnly = []string{"--set=quorumDefaults.deploy.tls.enabled=true,quorumDefaults.deploy.tls.only=true"}
+// withTLS changes no default of the working tree. The chart of an older release needs it.
+var withTLS = []string{"--set=quorumDefaults.deploy.tls.enabled=true"}
 
 func sidecars(usual int) int { return cmp.Or(*sizeOverride, usual) }
 
+// TestStalls has the chart's default size, and as many sidecars as docs/quorum.md allows for it.
 func TestStalls(t *testing.T) {
 	tree := source(t)
-	q := startQuorum(t, tree, tlsOnly)
-	f := startFleet(t, q, sidecars(200), asSidecar(t, tree, q, password))
-	q.limitCPU(50)
+	q := startQuorum(t, tree, withTLS)
+	f := startFleet(t, q, sidecars(280), asSidecar(t, tree, q, password))
+	q.limitCPU(q.container.Resources.Requests.Cpu().MilliValue())
 	t.Run("3 s cost no term", f.shortStall)
 	t.Run("12 s end within a minute", f.longStall)
 }
 
 func TestRollingRestart(t *testing.T) {
 	tree := source(t)
-	q := startQuorum(t, tree, tlsOnly)
+	q := startQuorum(t, tree, withTLS)
 	f := startFleet(t, q, sidecars(200), asSidecar(t, tree, q, password))
 	q.limitCPU(250)
 	f.rollingRestart(t)
@@ -53,7 +55,7 @@ func TestRollingRestart(t *testing.T) {
 // TestWrongPassword checks that a misconfigured namespace does not stop its neighbours.
 func TestWrongPassword(t *testing.T) {
 	tree := source(t)
-	q := startQuorum(t, tree, tlsOnly)
+	q := startQuorum(t, tree, withTLS)
 	startRefused := asSidecar(t, tree, q, "wrong")
 	f := startFleet(t, q, sidecars(100), asSidecar(t, tree, q, password))
 	q.limitCPU(50)

@@ -41,7 +41,7 @@ type quorum struct {
 // server is one Redis container. Its liveness probe shares its CPU, as in a Pod.
 type server struct {
 	port    string
-	here    *strings.Replacer // from the paths and the port in the container to those of the test
+	here    *strings.Replacer // from the paths and the ports in the container to those of the test
 	cgroup  cgroup
 	process atomic.Pointer[child.Process]
 }
@@ -52,10 +52,12 @@ func startQuorum(t *testing.T, tree release.Tree, helmFlags []string) *quorum {
 	for range 3 {
 		port, err := child.FreePort()
 		check(t, err)
+		plainPort, err := child.FreePort() // for the liveness probe
+		check(t, err)
 		s := &server{port: strconv.Itoa(port)}
 		s.cgroup = newCgroup(t, "podlease-fleet-"+s.port)
-		s.here = strings.NewReplacer("6380", s.port, "/data", t.TempDir(), "/etc/redis-acl/users.acl", users,
-			"/etc/redis-tls/tls.crt", q.ca.CertFile, "/etc/redis-tls/tls.key", q.ca.KeyFile)
+		s.here = strings.NewReplacer("6380", s.port, "6379", strconv.Itoa(plainPort), "/data", t.TempDir(),
+			"/etc/redis-acl/users.acl", users, "/etc/redis-tls/tls.crt", q.ca.CertFile, "/etc/redis-tls/tls.key", q.ca.KeyFile)
 		q.start(s)
 		var prober sync.WaitGroup
 		prober.Go(func() { q.probeLiveness(t.Context(), s) })

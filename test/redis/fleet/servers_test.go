@@ -21,7 +21,7 @@ import (
 // TestServers checks that waiting clients do not delay the elections after a stall.
 func TestServers(t *testing.T) {
 	tree := source(t)
-	q := startQuorum(t, tree, tlsOnly)
+	q := startQuorum(t, tree, withTLS)
 	s := newService(t, tree, q)
 	f := startFleet(t, q, sidecars(60), s.startPod)
 	q.limitCPU(24)

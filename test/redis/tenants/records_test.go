@@ -30,7 +30,7 @@ func (q *quorum) hasRecords(ctx context.Context, s *redistest.Server) bool {
 	var filled map[string]string
 	_ = json.Unmarshal(secret.Data["records-copied-to"], &filled)
 	runID := s.Client().InfoMap(ctx, "server").Item("Server", "run_id")
-	return runID != "" && filled[s.URL()] == runID
+	return runID != "" && filled[q.addressOf(s)] == runID
 }
 
 func (q *quorum) awaitCopies(ctx context.Context, servers ...*redistest.Server) {
@@ -89,6 +89,17 @@ var _ = Describe("The records of runs", func() {
 		}
 		Expect(shop.runOnce(ctx, nil)).To(BeEmpty(), "a finished run has repeated")
 		Expect(q.events.Events).NotTo(Receive())
+	}, timeout)
+
+	It("reach a server with TLS from servers that still lack it", func(ctx SpecContext) {
+		start(ctx)
+		Expect(shop.runOnce(ctx, nil)).NotTo(BeEmpty())
+		q.ca = redistest.NewCA(GinkgoTB())
+		q.servers[2].Kill()
+		q.servers[2] = redistest.Start(GinkgoTB(), redistest.WithTLS(q.ca), redistest.WithUsers(q.file))
+		q.startController(time.Hour)
+		q.awaitCopies(ctx, q.servers[2])
+		Expect(q.servers[2].Client().Keys(ctx, "*").Val()).To(ConsistOf(record))
 	}, timeout)
 
 	It("come from each other server, and replace no key", func(ctx SpecContext) {

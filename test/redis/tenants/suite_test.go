@@ -94,8 +94,14 @@ func (q *quorum) startController(grace time.Duration) {
 		options.Authorities = func(context.Context, []byte) ([]byte, error) { return os.ReadFile(q.ca.File) }
 	}
 	for _, s := range q.servers {
-		node, err := redisusers.NewNode(s.URL())
+		node, err := redisusers.NewNode(q.addressOf(s))
 		Expect(err).NotTo(HaveOccurred())
+		node.Plain = func(_ context.Context, address string) (string, error) {
+			if address == s.URL() {
+				return "", nil
+			}
+			return s.Addr(), nil
+		}
 		options.Nodes = append(options.Nodes, node)
 	}
 	q.metrics = prometheus.NewRegistry()
@@ -119,6 +125,15 @@ func (q *quorum) startController(grace time.Duration) {
 		cancel()
 		<-ended
 	}
+}
+
+// addressOf returns a server's address in the controller's configuration. With an authority, that
+// names TLS even for a server that lacks it.
+func (q *quorum) addressOf(s *redistest.Server) string {
+	if q.ca != nil {
+		return "rediss://" + s.Addr()
+	}
+	return s.URL()
 }
 
 // secret returns the content of a Secret in the controller's namespace.
