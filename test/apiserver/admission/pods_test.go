@@ -121,7 +121,8 @@ var _ = Describe("A Pod that asks for the sidecar", func() {
 		Expect(sidecar(stored).Args).To(ContainElements(
 			"--ttl=12s", "--lock="+ns+"/orders", "--password-file=/etc/podlease/redis/password"))
 		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(ConsistOf("default"))
-		Eventually(dataOf(ctx, ns, "podlease-default")).Should(And(HaveKey("username"), HaveKey("password"), HaveLen(2)))
+		Eventually(dataOf(ctx, ns, "podlease-default")).
+			Should(And(HaveKey("username"), HaveKey("password"), HaveKey("ca.crt"), HaveLen(3)))
 	})
 
 	It("can change Lease objects only with fencing=kubernetes, and only in its namespace", func(ctx SpecContext) {

@@ -40,7 +40,7 @@ func TestEachHelmRendersTheSameObjectsAloneAndAsADependency(t *testing.T) {
 	parent := parentChart(t)
 	for name, values := range map[string]string{
 		"defaults":        "replicaCount=2",
-		"own nodes":       "quorums.default.nodes={rediss://a:1},quorums.default.secretName=own,quorums.default.namespaces=all",
+		"own nodes":       "quorums.default.nodes={rediss://a},quorums.default.secretName=own,quorumDefaults.namespaces=all",
 		"a second quorum": "quorums.eu.deploy.enabled=true,quorums.eu.deploy.tls.enabled=true",
 		"removed defaults": "resources.limits=null,podSecurityContext.runAsUser=null," +
 			"quorumDefaults.deploy.enabled=null,quorumDefaults.deploy.podSecurityContext.fsGroup=null",
