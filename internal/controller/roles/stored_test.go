@@ -49,7 +49,8 @@ func TestAStoredPauseOfALockHolds(t *testing.T) {
 	trimmed, _ := TrimPauses(stored.Object[corev1.ConfigMap](t, "40152bb/paused.yaml"))
 	record := trimmed.(*corev1.ConfigMap)
 	if _, found := record.Data[pauses.Key("shop/orders")]; !found || record.Name != pauses.ConfigMap {
-		t.Errorf("ConfigMap %s has %v, want %s with %s", record.Name, record.Data, pauses.ConfigMap, pauses.Key("shop/orders"))
+		t.Errorf("ConfigMap %s has %v, want %s with %s",
+			record.Name, record.Data, pauses.ConfigMap, pauses.Key("shop/orders"))
 	}
 	reasons := pauses.ReasonsOf(cached(t, stored.Object[corev1.Pod](t, "40152bb/pod-paused.yaml"))[0].Annotations)
 	if !reasons.Lock || reasons.WithLock(true).Annotations()[annotations.Paused] != annotations.True {

@@ -9,7 +9,7 @@ import (
 // whyNoRestart names the standard stream that a second start of the command would find half used. It is
 // empty for a service, which has no input, and writes only to its log. Call it before the first start.
 func whyNoRestart() string {
-	input := []unix.PollFd{{Fd: int32(unix.Stdin), Events: unix.POLLIN}}
+	input := []unix.PollFd{{Fd: 0, Events: unix.POLLIN}}
 	_, _ = unix.Poll(input, 0)                         // after an error, the input counts as open
 	closedAndEmpty := input[0].Revents == unix.POLLHUP // as under cron
 	if _, hasData := dataStream(os.Stdin); hasData && !closedAndEmpty {

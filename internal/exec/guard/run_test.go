@@ -33,6 +33,7 @@ func TestCommandDoesNotStartIfItsRunHasSucceeded(t *testing.T) {
 func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 	lose := func(s *fixture) { s.reply(standby("held by shop/b")) }
 	interrupt := func(s *fixture) { s.signals <- syscall.SIGTERM; synctest.Wait() }
+	reload := func(s *fixture) { s.signals <- syscall.SIGHUP; synctest.Wait() }
 	succeed := func(s *fixture) { s.commands()[0].endMain(0); synctest.Wait() }
 	for name, tc := range map[string]struct {
 		runID       string
@@ -43,14 +44,12 @@ func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 		recorded    int
 		want        int // the exit code of podlease exec
 	}{
-		"success":               {runID: "noon", recorded: 1},
-		"no run ID":             {},
-		"failure":               {runID: "noon", code: 7, want: 7},
-		"success in a Pod":      {runID: "noon", inPod: true, recorded: 1},
-		"success after SIGTERM": {runID: "noon", before: []func(*fixture){interrupt}, want: exit.NotRecorded},
-		"success after a reload": {
-			runID: "noon", before: []func(*fixture){func(s *fixture) { s.signals <- syscall.SIGHUP; synctest.Wait() }}, recorded: 1,
-		},
+		"success":                {runID: "noon", recorded: 1},
+		"no run ID":              {},
+		"failure":                {runID: "noon", code: 7, want: 7},
+		"success in a Pod":       {runID: "noon", inPod: true, recorded: 1},
+		"success after SIGTERM":  {runID: "noon", before: []func(*fixture){interrupt}, want: exit.NotRecorded},
+		"success after a reload": {runID: "noon", before: []func(*fixture){reload}, recorded: 1},
 		"success after the kubelet's signal": {
 			runID: "noon", inPod: true, before: []func(*fixture){interrupt}, want: exit.NotRecorded,
 		},

@@ -12,11 +12,12 @@ import (
 )
 
 // mark lets redlock.New accept options that would be unsafe on a real server.
-type mark = inmemory.Mark
+type mark = inmemory.Mark //nolint:unused // Node embeds it
 
 // Node is one client's connection to a server: a redlock.Node.
 type Node struct {
-	mark
+	mark //nolint:unused // it gives Node the method that inmemory.Is looks for
+
 	server *Server
 
 	mu          sync.Mutex

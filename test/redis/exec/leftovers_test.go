@@ -34,12 +34,13 @@ var _ = Describe("A process that outlives its script", func() {
 			`exec 3>&1 >/dev/null 2>&1; echo whole > >(sleep 1.5; cat >&3)`, SpecTimeout(behaviour.Timeout)),
 	)
 
-	DescribeTable("fails the run if its work is cut", func(ctx SpecContext, why string, cut func(*command, *redistest.Server)) {
+	type cutter = func(*command, *redistest.Server)
+	DescribeTable("fails the run if its work is cut", func(ctx SpecContext, why string, cut cutter) {
 		node := nodes(1)[0]
 		flags := contend("me", []*redistest.Server{node}, "--run-id=1", shortLease)
 		// The marker appears when the script has exited.
-		c := newLockDir().start("job", `(while kill -0 $$ 2>&-; do sleep 0.02; done; echo left >>"$LOG"; exec tail -f /dev/null) &`,
-			flags...)
+		script := `(while kill -0 $$ 2>&-; do sleep 0.02; done; echo left >>"$LOG"; exec tail -f /dev/null) &`
+		c := newLockDir().start("job", script, flags...)
 		Eventually(c.readLog).WithContext(ctx).Should(ContainSubstring("left"))
 		cut(c, node)
 		c.expectExitCode(ctx, 1)
@@ -65,10 +66,12 @@ var _ = Describe("A process that outlives its script", func() {
 		c.expectExitCode(ctx, 0)
 		Expect(c.running()).To(BeFalse())
 	},
-		Entry("if it is a watchdog's sleep", nil, "", `(sleep 600; kill $$) & sleep 0.2; kill $!`, SpecTimeout(behaviour.Timeout)),
+		Entry("if it is a watchdog's sleep", nil, "", `(sleep 600; kill $$) & sleep 0.2; kill $!`,
+			SpecTimeout(behaviour.Timeout)),
 		Entry("if it is a daemon", nil, "", `setsid tail -f /dev/null >/dev/null 2>&1 &`, SpecTimeout(behaviour.Timeout)),
 		Entry("if it is ssh-agent", nil, "ssh-agent", `ssh-agent -a "$LOG.socket"`, SpecTimeout(behaviour.Timeout)),
-		Entry("if it is gpg-agent", nil, "gpg-agent", `gpg-agent --homedir "${LOG%/*}" --daemon`, SpecTimeout(behaviour.Timeout)),
+		Entry("if it is gpg-agent", nil, "gpg-agent", `gpg-agent --homedir "${LOG%/*}" --daemon`,
+			SpecTimeout(behaviour.Timeout)),
 		Entry("in a container's own command", []string{"env", podVariable}, "", `tail -f /dev/null &`,
 			SpecTimeout(behaviour.Timeout)),
 	)

@@ -15,7 +15,9 @@ import (
 
 var _ = Describe("The keys of an earlier commit", func() {
 	start := func(node *redistest.Server) *sidecartest.Sidecar {
-		return program.Start(GinkgoTB(), sidecartest.Options{Name: "shop/today", Lock: "shop/orders", Redis: []string{node.URL()}})
+		return program.Start(GinkgoTB(), sidecartest.Options{
+			Name: "shop/today", Lock: "shop/orders", Redis: []string{node.URL()},
+		})
 	}
 
 	DescribeTable("keep a sidecar waiting, and its fencing token continues them",
