@@ -46,7 +46,8 @@ func (a *app) cacheOf(object client.Object, namespace, name string, transform to
 	})
 }
 
-// addCache returns a cache of the objects that the options select. A replica is not ready without it.
+// addCache returns a cache of the objects that the options select. A replica is not ready without
+// it.
 func (a *app) addCache(object client.Object, namespace string, options cache.Options) (cache.Cache, error) {
 	options.Scheme, options.Mapper, options.HTTPClient = a.scheme, a.manager.GetRESTMapper(), a.manager.GetHTTPClient()
 	if namespace != "" {

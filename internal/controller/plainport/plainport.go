@@ -1,6 +1,6 @@
-// Package plainport decides when clients use the port without TLS of the chart's Redis Pods, although
-// the configuration names the TLS port. They do so while an update that turns TLS on has yet to
-// replace a Pod. Only the API server is asked, so no host on the network can turn TLS off.
+// Package plainport decides when clients use the port without TLS of the chart's Redis Pods,
+// although the configuration names the TLS port. They do so while an update that turns TLS on has
+// yet to replace a Pod. Only the API server is asked, so no host on the network can turn TLS off.
 package plainport
 
 import (
@@ -26,7 +26,8 @@ type Chooser struct {
 }
 
 // ForSidecar returns the plain addresses that a new sidecar must use for a quorum, or nil for the
-// configured ones. A sidecar keeps its addresses for life, so it gets no port that the update closes.
+// configured ones. A sidecar keeps its addresses for life, so it gets no port that the update
+// closes.
 func (c *Chooser) ForSidecar(ctx context.Context, quorum string) ([]string, error) {
 	q := c.Quorums[quorum]
 	if !q.Deployed() {
@@ -61,9 +62,9 @@ func (c *Chooser) ForSidecar(ctx context.Context, quorum string) ([]string, erro
 	return plain, nil
 }
 
-// ForController returns the plain address for the controller's next connection to a deployed node, or
-// "" for the configured one. The cache alone could still have the Pod that a new one has replaced, and
-// that connection would then stay without TLS.
+// ForController returns the plain address for the controller's next connection to a deployed node,
+// or "" for the configured one. The cache alone could still have the Pod that a new one has
+// replaced, and that connection would then stay without TLS.
 func (c *Chooser) ForController(ctx context.Context, address string) (string, error) {
 	host, usesTLS := redisports.Host(address)
 	if !usesTLS {
