@@ -229,7 +229,7 @@ locks:
   crossNamespace: false
 
 rbac:
-  # -- Create the RoleBinding podlease-sidecar in the namespaces of injected Pods. With `false`, you create it.
+  # -- Give each ServiceAccount a Role for its injected Pods. With `false`, you bind the ClusterRole podlease-sidecar, which lets an account read all Pods of its namespace.
   manage: true
 
 heartbeats:

@@ -50,17 +50,19 @@ rules:
 - apiGroups: [batch] # the same, and to refuse different jobs with one lock
   resources: [cronjobs]
   verbs: [get, list]
+- apiGroups: [rbac.authorization.k8s.io] # their names vary, so the policy podlease-controller limits the writes
+  resources: [roles, rolebindings]
+  verbs: [get, list, watch, create, update, delete]
+- apiGroups: [podlease.io] # without "escalate", the controller can grant only rights that it has
+  resources: [sidecars]
+  verbs: [publish]
+- apiGroups: [""] # so that the policy podlease-sidecar does not take the controller for a sidecar
+  resources: [pods/status]
+  verbs: [update]
 - apiGroups: [rbac.authorization.k8s.io]
-  resources: [rolebindings]
-  verbs: [get, list, watch, update, delete]
-  resourceNames: [podlease-sidecar, podlease-sidecar-leases]
-- apiGroups: [rbac.authorization.k8s.io]
-  resources: [rolebindings]
-  verbs: [create]
-- apiGroups: [rbac.authorization.k8s.io] # the controller may bind only these two roles
   resources: [clusterroles]
   verbs: [bind]
-  resourceNames: [podlease-sidecar, podlease-sidecar-leases]
+  resourceNames: [podlease-sidecar-leases]
 - apiGroups: [""] # the credentials of the quorums, in the namespaces of injected Pods
   resources: [secrets]
   verbs: [get, list, watch, update, delete]

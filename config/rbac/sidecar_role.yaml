@@ -1,8 +1,9 @@
 # Code generated from charts/podlease/templates/rbac.yaml. DO NOT EDIT.
 # Change that file, and run: go test ./test/apiserver/chart -update
 
-# The rights of a sidecar: it writes its role on its own Pod, and records events. The controller
-# binds them in the namespaces of injected Pods, never for the whole cluster.
+# The rights of a sidecar: it writes its role on its own Pod, and records events. With rbac.manage=false,
+# you bind them in each namespace, and the account can then read all Pods there. Otherwise the controller
+# writes Roles with the same rules, which cover only an account's injected Pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

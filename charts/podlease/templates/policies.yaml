@@ -179,7 +179,7 @@ spec:
     - apiGroups: [rbac.authorization.k8s.io]
       apiVersions: [v1]
       operations: [CREATE, UPDATE, DELETE]
-      resources: [rolebindings]
+      resources: [roles, rolebindings]
     - apiGroups: [""]
       apiVersions: [v1]
       operations: [UPDATE]
@@ -210,10 +210,12 @@ spec:
     expression: variables.now.?status.?conditions.orValue([])
   - name: oldConditions
     expression: variables.before.?status.?conditions.orValue([])
-  validations:
-  - expression: >-
-      request.operation != 'DELETE' ||
+  - name: own
+    expression: >-
+      request.operation == 'CREATE' ||
       variables.oldLabels[?'app.kubernetes.io/managed-by'].orValue('') == 'podlease-controller'
+  validations:
+  - expression: request.operation != 'DELETE' || variables.own
     message: the controller may delete only what it has created
   - expression: >-
       request.operation == 'DELETE' ||
@@ -225,11 +227,21 @@ spec:
       variables.kind != 'secrets' || request.operation == 'DELETE' ||
       variables.now.?type.orValue('Opaque') == 'Opaque' &&
       (request.namespace == '{{ .Release.Namespace }}' && object.metadata.name in {{ include "podlease.ownSecrets" . }} ||
-      object.metadata.name in {{ include "podlease.copies" . }} &&
-      (request.operation == 'CREATE' || variables.oldLabels[?'app.kubernetes.io/managed-by'].orValue('') == 'podlease-controller'))
+      object.metadata.name in {{ include "podlease.copies" . }} && variables.own)
     message: the controller may write only its own Secrets, of type Opaque
+  # A rule without names covers all Pods. Without the right "publish", the policy podlease-sidecar would not apply.
+  - expression: >-
+      variables.kind != 'roles' || request.operation == 'DELETE' ||
+      variables.own && object.metadata.name.startsWith('podlease-pods-') && has(variables.now.rules) &&
+      variables.now.rules.map(r, [r.?apiGroups.orValue([]), r.?resources.orValue([]), r.verbs]) == [
+      [[''], ['pods/status'], ['patch']], [[''], ['events'], ['create', 'patch']], [['podlease.io'], ['sidecars'], ['publish']]] &&
+      variables.now.rules.map(r, r.?resourceNames.orValue([]).size() > 0) == [true, false, false]
+    message: the controller may write only its own Roles, with the rights of a sidecar for named Pods
   - expression: >-
       variables.kind != 'rolebindings' || request.operation == 'DELETE' ||
+      variables.own && variables.now.roleRef.kind == 'Role' && variables.now.roleRef.name == object.metadata.name &&
+      variables.now.?subjects.orValue([]).all(s, s.kind == 'ServiceAccount' &&
+      s.?namespace.orValue('') == request.namespace && 'podlease-pods-' + s.name == object.metadata.name) ||
       object.metadata.name in ['podlease-sidecar', 'podlease-sidecar-leases'] &&
       variables.now.roleRef.kind == 'ClusterRole' && variables.now.roleRef.name == object.metadata.name &&
       variables.now.?subjects.orValue([]).all(s,

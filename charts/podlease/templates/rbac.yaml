@@ -2,8 +2,9 @@
 {{- $keep := include "podlease.keep" true | fromYaml }}
 {{- $copies := include "podlease.copies" . | fromJsonArray }}
 {{- $copying := include "podlease.copying" . }}
-# The rights of a sidecar: it writes its role on its own Pod, and records events. The controller
-# binds them in the namespaces of injected Pods, never for the whole cluster.
+# The rights of a sidecar: it writes its role on its own Pod, and records events. With rbac.manage=false,
+# you bind them in each namespace, and the account can then read all Pods there. Otherwise the controller
+# writes Roles with the same rules, which cover only an account's injected Pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -90,17 +91,24 @@ rules:
 - apiGroups: [batch] # the same, and to refuse different jobs with one lock
   resources: [cronjobs]
   verbs: [get, list]
-- apiGroups: [rbac.authorization.k8s.io]
-  resources: [rolebindings]
-  verbs: [get, list, watch{{ if .Values.rbac.manage }}, update, delete{{ end }}]
-  resourceNames: [podlease-sidecar, podlease-sidecar-leases]
 {{- if .Values.rbac.manage }}
+- apiGroups: [rbac.authorization.k8s.io] # their names vary, so the policy podlease-controller limits the writes
+  resources: [roles, rolebindings]
+  verbs: [get, list, watch, create, update, delete]
+- apiGroups: [podlease.io] # without "escalate", the controller can grant only rights that it has
+  resources: [sidecars]
+  verbs: [publish]
+- apiGroups: [""] # so that the policy podlease-sidecar does not take the controller for a sidecar
+  resources: [pods/status]
+  verbs: [update]
 - apiGroups: [rbac.authorization.k8s.io]
-  resources: [rolebindings]
-  verbs: [create]
-- apiGroups: [rbac.authorization.k8s.io] # the controller may bind only these two roles
   resources: [clusterroles]
   verbs: [bind]
+  resourceNames: [podlease-sidecar-leases]
+{{- else }}
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [rolebindings]
+  verbs: [get, list, watch]
   resourceNames: [podlease-sidecar, podlease-sidecar-leases]
 {{- end }}
 {{- if $copies }}

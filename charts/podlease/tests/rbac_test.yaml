@@ -16,7 +16,8 @@ tests:
   set: {rbac.manage: false, quorums.default: {nodes: ["rediss://r:6379"], copySecret: false}}
   asserts:
   - contains: {path: rules, content: {apiGroups: [""], resources: [secrets], verbs: [get, list, watch], resourceNames: [podlease-default]}}
-  - notContains: {path: rules, content: {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], verbs: [create]}}
+  - notContains: {path: rules, any: true, content: {resources: [roles, rolebindings]}}
+  - notContains: {path: rules, any: true, content: {apiGroups: [podlease.io]}}
   - notContains: {path: rules, content: {apiGroups: [""], resources: [secrets], verbs: [create]}}
 - it: let the controller access only the Secrets that it uses in its namespace
   documentIndex: 4

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
@@ -22,7 +22,7 @@ type clusterRole struct {
 }
 
 var (
-	sidecarRole = clusterRole{"podlease-sidecar", "publish their role", authorizationv1.ResourceAttributes{
+	sidecarRole = clusterRole{"podlease-sidecar", "publish its role", authorizationv1.ResourceAttributes{
 		Verb: "patch", Resource: "pods", Subresource: "status",
 	}}
 	leasesRole = clusterRole{"podlease-sidecar-leases", "get a fencing token", authorizationv1.ResourceAttributes{
@@ -38,33 +38,45 @@ func (e *examination) rights(ctx context.Context) (success string, err error) {
 		namespace, account string
 	}
 	var wanted []grant
-	add := func(g grant) {
-		if !slices.Contains(wanted, g) {
+	// The right on Pods goes by name. One request for each account is enough: if the controller
+	// has stopped listing Pods, the newest one is missing.
+	newest := map[grant]*corev1.Pod{}
+	add := func(g grant, pod *corev1.Pod) {
+		other := newest[g]
+		if other == nil {
 			wanted = append(wanted, g)
+		}
+		if other == nil || other.CreationTimestamp.Before(&pod.CreationTimestamp) {
+			newest[g] = pod
 		}
 	}
 
 	for _, c := range e.candidates {
 		status, injected := podview.ReadStatus(c.Annotations)
 		if injected {
-			add(grant{sidecarRole, c.Namespace, c.Spec.ServiceAccountName})
+			add(grant{sidecarRole, c.Namespace, c.Spec.ServiceAccountName}, c.Pod)
 		}
 		if injected && status.Fencing == annotations.FencingKubernetes {
-			add(grant{leasesRole, c.Namespace, c.Spec.ServiceAccountName})
+			add(grant{leasesRole, c.Namespace, c.Spec.ServiceAccountName}, c.Pod)
 		}
 	}
 
 	for _, g := range wanted {
-		allowed, err := e.mayDo(ctx, g.namespace, g.account, g.role.right)
+		right := g.role.right
+		if g.role.name == sidecarRole.name {
+			right.Name = newest[g].Name
+		}
+		allowed, err := e.mayDo(ctx, g.namespace, g.account, right)
 		if err != nil {
 			return "", fmt.Errorf("rights of ServiceAccount %s/%s: %w", g.namespace, g.account, err)
 		}
 		if !allowed {
-			e.report(rightsMissing, redischeck.Warning, fmt.Sprintf("run kubectl create rolebinding %[1]s --clusterrole %[1]s "+
-				"--namespace %[2]s --serviceaccount %[2]s:%[3]s, or set rbac.manage=true in the chart",
+			e.report(rightsMissing, redischeck.Warning, fmt.Sprintf("check the controller and the Pod's events; "+
+				"only with rbac.manage=false, run kubectl create rolebinding %[1]s --clusterrole %[1]s "+
+				"--namespace %[2]s --serviceaccount %[2]s:%[3]s",
 				g.role.name, g.namespace, g.account),
-				"the ServiceAccount %s/%s lacks the ClusterRole %s, so its sidecars cannot %s",
-				g.namespace, g.account, g.role.name, g.role.purpose)
+				"the ServiceAccount %s/%s lacks a right, so the sidecar of Pod %s cannot %s",
+				g.namespace, g.account, newest[g].Name, g.role.purpose)
 		}
 	}
 

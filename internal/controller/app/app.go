@@ -68,6 +68,7 @@ type app struct {
 	renewer    *certificates.Renewer
 	minor      int // of the API server's version
 	bindings   map[string]cache.Cache
+	ownRBAC    cache.Cache                     // nil unless the controller manages RBAC
 	quorums    map[string]tenants.QuorumAccess // without their Users
 	namespaces *tenants.Namespaces             // for the webhooks, which only read
 	plainPort  *plainport.Chooser

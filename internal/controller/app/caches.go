@@ -61,6 +61,21 @@ func (a *app) addCache(object client.Object, namespace string, options cache.Opt
 	return c, a.manager.Add(inAllReplicas{c})
 }
 
+// cacheOfOwn returns a cache of the objects of these kinds that the controller has created.
+func (a *app) cacheOfOwn(kinds ...client.Object) (cache.Cache, error) {
+	c, err := newSharedCache(a.rest, cache.Options{
+		Scheme: a.scheme, Mapper: a.manager.GetRESTMapper(), HTTPClient: a.manager.GetHTTPClient(),
+		DefaultLabelSelector: tenants.OwnSelector(), DefaultTransform: cache.TransformStripManagedFields(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("create the cache of the controller's own objects: %w", err)
+	}
+	for _, kind := range kinds {
+		a.caches = append(a.caches, kindCache{c, kind})
+	}
+	return c, a.manager.Add(inAllReplicas{c})
+}
+
 // optionalCache returns a cache that nothing waits for, so the controller also works without the
 // right to fill it. In the main cache, one kind that cannot be listed would stop all controllers.
 func (a *app) optionalCache() (cache.Cache, error) {

@@ -38,7 +38,13 @@ func (a *app) addNamespaces() error {
 	a.quorums = map[string]tenants.QuorumAccess{}
 	a.caches = append(a.caches, kindCache{a.manager.GetCache(), &corev1.Namespace{}})
 	var err error
-	for _, role := range []string{tenants.SidecarRole, tenants.LeasesRole} {
+	roles := []string{tenants.LeasesRole}
+	if !a.File.ManageRBAC {
+		roles = append(roles, tenants.SidecarRole)
+	} else if a.ownRBAC, err = a.cacheOfOwn(&rbacv1.Role{}, &rbacv1.RoleBinding{}); err != nil {
+		return err
+	}
+	for _, role := range roles {
 		a.bindings[role], err = a.cacheOf(&rbacv1.RoleBinding{}, "", role, cache.TransformStripManagedFields())
 		if err != nil {
 			return err
@@ -58,7 +64,7 @@ func (a *app) addNamespaces() error {
 
 func (a *app) newNamespaces(registry prometheus.Registerer) (n *tenants.Namespaces, err error) {
 	n = &tenants.Namespaces{
-		Client: a.manager.GetClient(), Live: a.live, ManageRBAC: a.File.ManageRBAC,
+		Client: a.manager.GetClient(), Live: a.live, OwnRBAC: a.ownRBAC,
 		Bindings: a.bindings, Quorums: map[string]tenants.QuorumAccess{},
 		Events: a.manager.GetEventRecorder(config.Program), Log: a.log.WithName("namespaces"),
 	}

@@ -15,7 +15,8 @@ import (
 )
 
 // Names of the ClusterRoles of sidecars, and of the RoleBindings in the namespaces of injected
-// Pods. podlease never binds these roles for the whole cluster.
+// Pods. podlease never binds these roles for the whole cluster. Only users bind SidecarRole, in
+// place of the Roles of grantPods.
 const (
 	SidecarRole = "podlease-sidecar"
 	LeasesRole  = "podlease-sidecar-leases"
@@ -25,11 +26,7 @@ const (
 // ServiceAccount without Pods when the grace period is over. It returns the time until the next
 // removal.
 func (n *Namespaces) bind(ctx context.Context, namespace, role string, pods []injectedPod) (time.Duration, error) {
-	byAccount := map[string][]injectedPod{}
-	for _, p := range pods {
-		byAccount[p.Spec.ServiceAccountName] = append(byAccount[p.Spec.ServiceAccountName], p)
-	}
-
+	byAccount := podsByAccount(pods)
 	binding := &rbacv1.RoleBinding{}
 	key := types.NamespacedName{Namespace: namespace, Name: role}
 	err := n.Bindings[role].Get(ctx, key, binding)
@@ -46,7 +43,7 @@ func (n *Namespaces) bind(ctx context.Context, namespace, role string, pods []in
 	}
 
 	otherRole := exists && (binding.RoleRef.Kind != "ClusterRole" || binding.RoleRef.Name != role)
-	if n.ManageRBAC && !otherRole {
+	if n.OwnRBAC != nil && !otherRole {
 		wait, err := n.writeBinding(ctx, key, binding, byAccount, lacking)
 		return n.reportRefusal(pods, wait, err)
 	}
@@ -63,6 +60,14 @@ func (n *Namespaces) bind(ctx context.Context, namespace, role string, pods []in
 	return 0, nil
 }
 
+func podsByAccount(pods []injectedPod) map[string][]injectedPod {
+	byAccount := map[string][]injectedPod{}
+	for _, p := range pods {
+		byAccount[p.Spec.ServiceAccountName] = append(byAccount[p.Spec.ServiceAccountName], p)
+	}
+	return byAccount
+}
+
 func missingBinding(key types.NamespacedName, account string, exists bool) *MissingError {
 	command := "create rolebinding %[1]s --clusterrole %[1]s"
 	if exists {
@@ -76,10 +81,8 @@ func missingBinding(key types.NamespacedName, account string, exists bool) *Miss
 }
 
 // writeBinding adds the missing ServiceAccounts, and removes the ServiceAccounts that no Pod uses.
-// It deletes a binding without subjects.
 func (n *Namespaces) writeBinding(ctx context.Context, key types.NamespacedName, binding *rbacv1.RoleBinding,
 	byAccount map[string][]injectedPod, lacking []string) (time.Duration, error) {
-	exists := binding.ResourceVersion != ""
 	needed, wait := n.neededSubjects(key, binding, byAccount)
 	if len(lacking) == 0 && len(needed) == len(binding.Subjects) {
 		return wait, nil
@@ -88,11 +91,19 @@ func (n *Namespaces) writeBinding(ctx context.Context, key types.NamespacedName,
 	for _, account := range lacking {
 		needed = append(needed, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: key.Namespace, Name: account})
 	}
-	binding.Subjects = needed
+	return wait, n.writeSubjects(ctx, key, binding, needed)
+}
+
+// writeSubjects creates or changes the RoleBinding of a ClusterRole. It deletes a binding without
+// subjects.
+func (n *Namespaces) writeSubjects(ctx context.Context, key types.NamespacedName, binding *rbacv1.RoleBinding,
+	subjects []rbacv1.Subject) error {
+	exists := binding.ResourceVersion != ""
+	binding.Subjects = subjects
 
 	var err error
 	switch {
-	case len(needed) == 0:
+	case len(subjects) == 0:
 		err = n.Client.Delete(ctx, binding,
 			client.Preconditions{UID: &binding.UID, ResourceVersion: &binding.ResourceVersion})
 	case exists:
@@ -103,11 +114,11 @@ func (n *Namespaces) writeBinding(ctx context.Context, key types.NamespacedName,
 		err = n.Client.Create(ctx, binding)
 	}
 	if err != nil {
-		return wait, fmt.Errorf("write the ServiceAccounts of RoleBinding %s: %w", key, err)
+		return fmt.Errorf("write the ServiceAccounts of RoleBinding %s: %w", key, err)
 	}
 
-	n.Log.Info("rights changed", "roleBinding", key, "added", lacking, "serviceAccounts", len(needed))
-	return wait, nil
+	n.Log.Info("rights changed", "roleBinding", key, "subjects", len(subjects))
+	return nil
 }
 
 // neededSubjects returns the subjects that the binding must keep. If a user created the binding, it

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -50,8 +51,8 @@ const (
 )
 
 // Namespaces creates the objects that sidecars need in the namespaces of injected Pods: rights, and
-// the credentials of the Redis nodes. It creates deleted objects again, and removes an object that
-// no Pod has needed for the grace period. A Pod may exist before its Secret: the kubelet waits.
+// the credentials of the Redis nodes. It creates deleted objects again, and removes those that no
+// Pod needs. A Pod may exist before its Secret: the kubelet waits.
 type Namespaces struct {
 	// Client reads Pods and namespaces from a cache, and writes objects. Live reads without a
 	// cache.
@@ -60,13 +61,15 @@ type Namespaces struct {
 	// Bindings has a cache for each role. The cache has the RoleBindings with the role's name in
 	// all namespaces.
 	Bindings map[string]cache.Cache
-	// ManageRBAC is false if users create the RoleBindings themselves.
-	ManageRBAC bool
-	Quorums    map[string]QuorumAccess
-	Events     events.EventRecorder
-	Log        logr.Logger
+	// OwnRBAC has the Roles and RoleBindings of OwnSelector. It is nil if users create the
+	// RoleBindings themselves.
+	OwnRBAC cache.Cache
+	Quorums map[string]QuorumAccess
+	Events  events.EventRecorder
+	Log     logr.Logger
 
-	grace grace
+	grace     grace
+	nextWrite *utilcache.Expiring // for the key of a Role, the end of the pause after its last write
 }
 
 // MissingError reports an object that injected Pods need and that the controller cannot create.
@@ -79,11 +82,15 @@ type MissingError struct {
 func (e *MissingError) Error() string { return fmt.Sprintf("%s is missing: %s", e.Object, e.Remedy) }
 
 // SetupWithManager registers the controller. The controller reconciles a namespace when a Pod is
-// created or deleted there, and when the labels of the namespace, a RoleBinding, a Secret or the
-// Redis users change. Unused objects stay for the grace period.
+// created or deleted there, and when the labels of the namespace, a Role, a RoleBinding, a Secret
+// or the Redis users change. Unused Secrets and bindings of ClusterRoles stay for the grace period.
 func (n *Namespaces) SetupWithManager(mgr ctrl.Manager, period time.Duration) error {
 	n.grace.period = period
-	createdOrDeleted := predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }}
+	n.nextWrite = utilcache.NewExpiring()
+	// After a broken watch, a new Pod with an old name looks like an update.
+	createdOrDeleted := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		return e.ObjectOld.GetUID() != e.ObjectNew.GetUID()
+	}}
 	ofObject := handler.TypedEnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []string {
 		return []string{o.GetNamespace()}
 	})
@@ -98,6 +105,10 @@ func (n *Namespaces) SetupWithManager(mgr ctrl.Manager, period time.Duration) er
 
 	for _, c := range n.Bindings {
 		b = b.WatchesRawSource(source.TypedKind(c, client.Object(&rbacv1.RoleBinding{}), ofObject))
+	}
+	if n.OwnRBAC != nil {
+		b = b.WatchesRawSource(source.TypedKind(n.OwnRBAC, client.Object(&rbacv1.Role{}), ofObject)).
+			WatchesRawSource(source.TypedKind(n.OwnRBAC, client.Object(&rbacv1.RoleBinding{}), ofObject))
 	}
 	for name, q := range n.Quorums {
 		if q.Copies != nil {
@@ -221,7 +232,11 @@ func (n *Namespaces) reconcile(ctx context.Context, namespace string) (ctrl.Resu
 	for quorum := range n.Quorums { // first, because Pods cannot start without the Secret
 		collect(n.provideSecret(ctx, namespace, quorum, byQuorum[quorum]))
 	}
-	collect(n.bind(ctx, namespace, SidecarRole, pods))
+	if n.OwnRBAC != nil {
+		n.grantPods(ctx, namespace, pods, collect)
+	} else {
+		collect(n.bind(ctx, namespace, SidecarRole, pods))
+	}
 	collect(n.bind(ctx, namespace, LeasesRole, withLeaseTokens))
 	return ctrl.Result{RequeueAfter: requeueAfter}, errors.Join(errs...)
 }
@@ -248,8 +263,12 @@ func (n *Namespaces) report(pods []injectedPod, missing *MissingError) {
 }
 
 // reportRefusal records an event on the Pods if a quota or a policy has refused an object that they
-// need. It returns other results unchanged.
+// need, or if err is a MissingError. It returns other results unchanged.
 func (n *Namespaces) reportRefusal(pods []injectedPod, wait time.Duration, err error) (time.Duration, error) {
+	if missing, ok := errors.AsType[*MissingError](err); ok {
+		n.report(pods, missing)
+		return refusalRetry, nil
+	}
 	refused := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 	if !refused || len(pods) == 0 || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return wait, err
@@ -265,4 +284,9 @@ func (n *Namespaces) reportRefusal(pods []injectedPod, wait time.Duration, err e
 // OwnLabels returns the labels of the objects that the controller creates.
 func OwnLabels() map[string]string {
 	return map[string]string{managedBy: managedByValue, "app.kubernetes.io/part-of": "podlease"}
+}
+
+// OwnSelector selects the objects that the controller may change.
+func OwnSelector() labels.Selector {
+	return labels.SelectorFromSet(labels.Set{managedBy: managedByValue})
 }

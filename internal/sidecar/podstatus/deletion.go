@@ -39,8 +39,11 @@ func (p *Publisher) readDeletion(ctx context.Context) (deletion, error) {
 		if err == nil || isGone(err) {
 			return answer.Metadata.deletion, nil
 		}
-		retries.failed(state{}, err)
-		if retries.code == http.StatusForbidden && retries.failures >= forbiddenTries {
+		p.mu.Lock()
+		listing := p.listing
+		p.mu.Unlock()
+		retries.failed(state{}, err, listing.longestWait(err))
+		if retries.code == http.StatusForbidden && retries.failures >= forbiddenTries && !listing.explains(err) {
 			return deletion{}, err
 		}
 		select {

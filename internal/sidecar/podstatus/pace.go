@@ -96,14 +96,14 @@ func (p *pace) succeeded(began time.Time, isRecheck bool) {
 	p.notBefore = time.Now().Add(p.recheckWait)
 }
 
-func (p *pace) failed(want state, err error) {
+func (p *pace) failed(want state, err error, longest time.Duration) {
 	// An API server that has just started refuses every client until it has loaded the access
 	// rules. So the first refusal after another kind of failure is retried soon.
 	if code := statusCode(err); code != p.code {
 		p.failures = 0
 		p.code = code
 	}
-	wait := min(longestWait(err), firstRetry<<min(p.failures, 20))
+	wait := min(longest, firstRetry<<min(p.failures, 20))
 	wait = wait/2 + rand.N(wait/2+1)
 	refusal := apiserver.Refused(err)
 	p.retryAfter = refusal != nil && refusal.RetryAfter > 0

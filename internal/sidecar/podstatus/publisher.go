@@ -75,6 +75,7 @@ type Publisher struct {
 	source    Source
 	published published
 	pace      pace
+	listing   listing
 	failures  uint64
 	attempts  int // the failures since the last success
 	lastErr   error
@@ -99,7 +100,10 @@ func New(cfg Config) (*Publisher, error) {
 // role first, because the label may be that of a sidecar that crashed. End ctx only after the
 // candidate has ended.
 func (p *Publisher) Run(ctx context.Context, src Source) {
-	p.update(func() { p.source = src })
+	p.update(func() {
+		p.source = src
+		p.listing.until = time.Now().Add(listingLimit)
+	})
 	for ctx.Err() == nil && !p.ended() {
 		// Get the channels before the state, so that no change in between is missed.
 		updated := p.nextUpdate()
@@ -143,12 +147,12 @@ func sleep(ctx context.Context, d time.Duration, updated, changed <-chan struct{
 }
 
 // Sync waits until the label agrees with the candidate's role. It returns ErrPodGone if the Pod is
-// gone, and another error if ctx ends first.
+// gone, and another error if ctx ends first. A standby does not wait for its Pod to be listed.
 func (p *Publisher) Sync(ctx context.Context) error {
 	for {
 		updated := p.nextUpdate()
 		changed, done, err := p.synced()
-		if done || err != nil {
+		if done || err != nil || p.isUnlistedStandby() {
 			return err
 		}
 		select {
@@ -171,6 +175,12 @@ func (p *Publisher) synced() (changed <-chan struct{}, done bool, err error) {
 	}
 	changed = p.source.Changed()
 	return changed, p.published.hasRole(p.source.Leadership().Role), nil
+}
+
+func (p *Publisher) isUnlistedStandby() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.listing.pending() && p.source.Leadership().Role != election.Active
 }
 
 func (p *Publisher) notSynced(cause error) error {
@@ -245,7 +255,10 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 		}
 		isFirst := sent.Add(1) == 1
 		if isFirst && roleChanges {
-			p.update(func() { p.published.state = state{} }) // until the reply, the label may have either role
+			p.update(func() {
+				p.published.state = state{} // until the reply, the label may have either role
+				p.listing.refused = p.listing.refused && want.role != election.Active
+			})
 		}
 		return nil
 	}
@@ -257,10 +270,14 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 		// write the role again.
 		copies := sent.Load()
 		outcomeUnknown := copies == 1 && err != nil && mayBeApplied(err)
-		if copies > 1 || outcomeUnknown {
+		mayLand := copies > 1 || outcomeUnknown
+		if mayLand {
 			p.pace.expectLateWrite(want)
 		} else if err != nil {
 			p.published.state = before // no patch was applied
+		}
+		if err == nil || (mayLand && want.role == election.Active) {
+			p.listing = listing{}
 		}
 		switch {
 		case err == nil:
@@ -276,7 +293,8 @@ func (p *Publisher) publish(ctx context.Context, src Source, lead election.Leade
 			p.end(err)
 		default:
 			p.countFailure(want, err)
-			p.pace.failed(want, err)
+			p.listing.refused = p.listing.refused || p.listing.explains(err)
+			p.pace.failed(want, err, p.listing.longestWait(err))
 		}
 	})
 	if err == nil && roleChanges {
@@ -336,6 +354,10 @@ func (p *Publisher) ended() bool {
 // debug level shows it. The caller holds p.mu.
 func (p *Publisher) countFailure(want state, err error) {
 	log := p.cfg.Log
+	if p.listing.explains(err) {
+		log.V(1).Info("the sidecar waits for the right to patch its Pod", "reason", err.Error())
+		return
+	}
 	if p.lastErr != nil && statusCode(p.lastErr) == statusCode(err) {
 		log = log.V(1)
 	}
@@ -349,7 +371,7 @@ func (p *Publisher) countFailure(want state, err error) {
 			"namespace", p.cfg.Pod.Namespace, "role", want.role, "reason", err.Error())
 	case http.StatusForbidden:
 		log.Info("role not published: the Pod's ServiceAccount may not patch pods/status: "+
-			"bind it to the ClusterRole podlease-sidecar",
+			"check the controller, or with rbac.manage=false bind the ClusterRole podlease-sidecar",
 			"namespace", p.cfg.Pod.Namespace, "role", want.role, "reason", err.Error())
 	default:
 		log.Info("role not published: the sidecar tries again", "role", want.role, "reason", err.Error())

@@ -268,10 +268,14 @@ func TestRefusalIsRetriedRarely(t *testing.T) {
 	for _, code := range []int{400, 403, 405} {
 		synctest.Test(t, func(t *testing.T) {
 			p, c := newFakeAPIServer(), newFakeCandidate()
-			p.setFault(refuse(code, "Refused", "no"))
 			pub := startPublisher(t, p, c, false)
+			c.elect(1)
+			synctest.Wait()
+			before := p.requestCount()
+			p.setFault(refuse(code, "Refused", "no"))
+			c.lose()
 			time.Sleep(time.Hour)
-			if n := p.requestCount(); n < 100 || n > 300 || pub.Failures() != uint64(n) {
+			if n := p.requestCount() - before; n < 100 || n > 300 || pub.Failures() != uint64(n) {
 				t.Errorf("%d: %d requests and %d failures in an hour, want 100 to 300, all failed", code, n, pub.Failures())
 			}
 			p.setFault(nil)

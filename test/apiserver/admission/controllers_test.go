@@ -348,7 +348,7 @@ var _ = Describe("The credentials and rights of a namespace", Serial, Ordered, f
 		remove(ctx, second)
 		Eventually(dataOf(ctx, ns, "podlease-copied")).Should(BeEmpty())
 		Expect(dataOf(ctx, ns, "podlease-default")()).NotTo(BeEmpty())
-		Expect(accountsWith(ctx, ns, "podlease-sidecar")).To(ConsistOf("default"))
+		Expect(accountsWithPods(ctx, ns)).To(ConsistOf("default"))
 		remove(ctx, first)
 		expectNothing(ctx, ns)
 	})
@@ -359,9 +359,9 @@ var _ = Describe("The credentials and rights of a namespace", Serial, Ordered, f
 		other.Spec.ServiceAccountName = "other"
 		stored := admitted(ctx, ns, other)
 		admitted(ctx, ns, pod())
-		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(ConsistOf("default", "other"))
+		Eventually(accountsWithPods).WithArguments(ctx, ns).Should(ConsistOf("default", "other"))
 		remove(ctx, stored)
-		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(ConsistOf("default"))
+		Eventually(accountsWithPods).WithArguments(ctx, ns).Should(ConsistOf("default"))
 	})
 
 	It("are removed although the Pods ended while the controller was down", func(ctx SpecContext) {
@@ -409,7 +409,7 @@ var _ = Describe("A namespace with injected Pods", func() {
 		admitted(ctx, ns, pod("fencing", "kubernetes"))
 		remove := metav1.DeleteOptions{}
 		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar-leases").Should(HaveLen(1))
-		for _, name := range []string{"podlease-sidecar", "podlease-sidecar-leases"} {
+		for _, name := range []string{defaultRole, "podlease-sidecar-leases"} {
 			Expect(admin.RbacV1().RoleBindings(ns).Delete(ctx, name, remove)).To(Succeed())
 			Eventually(func(g Gomega) {
 				b, err := admin.RbacV1().RoleBindings(ns).Get(ctx, name, metav1.GetOptions{})
@@ -417,6 +417,8 @@ var _ = Describe("A namespace with injected Pods", func() {
 				g.Expect(b.Subjects).To(ConsistOf(HaveField("Name", "default")))
 			}).WithTimeout(10 * time.Second).Should(Succeed())
 		}
+		Expect(admin.RbacV1().Roles(ns).Delete(ctx, defaultRole, remove)).To(Succeed())
+		Eventually(listedPods).WithArguments(ctx, ns).Should(HaveLen(1))
 		Expect(admin.CoreV1().Secrets(ns).Delete(ctx, "podlease-default", remove)).To(Succeed())
 		Eventually(func() error {
 			_, err := admin.CoreV1().Secrets(ns).Get(ctx, "podlease-default", metav1.GetOptions{})
@@ -429,10 +431,9 @@ var _ = Describe("A controller that does not manage RoleBindings", Serial, func(
 	It("records the missing one as an event of each Pod", func(ctx SpecContext) {
 		ns := namespace(ctx)
 		p := admitted(ctx, ns, pod())
-		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(HaveLen(1))
+		Eventually(accountsWithPods).WithArguments(ctx, ns).Should(HaveLen(1))
 		stopReplicas()
 		r := startReplica(ctx, "--config="+controllerConfig("manageRBAC: true", "manageRBAC: false"))
-		Expect(admin.RbacV1().RoleBindings(ns).Delete(ctx, "podlease-sidecar", metav1.DeleteOptions{})).To(Succeed())
 		Eventually(eventsOf(ctx, p)).Should(ContainElement(And(HavePrefix("ObjectMissing: "),
 			ContainSubstring("kubectl create rolebinding podlease-sidecar --clusterrole podlease-sidecar "+
 				"--namespace "+ns+" --serviceaccount "+ns+":default"))))

@@ -161,7 +161,7 @@ var _ = Describe("A replica that has lost the controller's Lease", Serial, func(
 		stopReplicas()
 		only, ns := startReplica(ctx), namespace(ctx)
 		activate(ctx, readyForwarder(ctx, ns, ns+"-a", "holder"), 1)
-		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(HaveLen(1), "only a leader binds it")
+		Eventually(accountsWithPods).WithArguments(ctx, ns).Should(HaveLen(1), "only a leader binds it")
 
 		startMachine(ctx, ns+"-a", 400)
 		late := startMachine(ctx, ns+"-b", 40)

@@ -23,7 +23,7 @@ var _ = Describe("While the API server is away", Serial, func() {
 			GinkgoHelper()
 			ns := namespace(ctx)
 			Eventually(create).WithArguments(ctx, ns, pod()).Should(HaveField("Spec.InitContainers", Not(BeEmpty())))
-			Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").WithTimeout(2 * timeout).Should(HaveLen(1))
+			Eventually(accountsWithPods).WithArguments(ctx, ns).WithTimeout(2 * timeout).Should(HaveLen(1))
 		}
 		lives := func(r *replica) error {
 			_, err := get(ctx, fmt.Sprintf("http://127.0.0.1:%d/livez", r.health))

@@ -120,7 +120,7 @@ var _ = Describe("A Pod that asks for the sidecar", func() {
 		Expect(stored.Annotations).To(HaveKeyWithValue("podlease.io/lock", ns+"/orders"))
 		Expect(sidecar(stored).Args).To(ContainElements(
 			"--ttl=12s", "--lock="+ns+"/orders", "--password-file=/etc/podlease/redis/password"))
-		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(ConsistOf("default"))
+		Eventually(accountsWithPods).WithArguments(ctx, ns).Should(ConsistOf("default"))
 		Eventually(dataOf(ctx, ns, "podlease-default")).
 			Should(And(HaveKey("username"), HaveKey("password"), HaveKey("ca.crt"), HaveLen(3)))
 	})
@@ -175,7 +175,7 @@ var _ = Describe("A Pod that asks for the sidecar", func() {
 		Expect(err).To(MatchError(ContainSubstring("not found")))
 	})
 
-	It("adds its ServiceAccount to the RoleBinding, also with many Pods at once", func(ctx SpecContext) {
+	It("gives its ServiceAccount a RoleBinding, also with many Pods at once", func(ctx SpecContext) {
 		ns := namespace(ctx)
 		const accounts = 12
 		errs := make(chan error, accounts)
@@ -190,7 +190,7 @@ var _ = Describe("A Pod that asks for the sidecar", func() {
 		for range accounts {
 			Expect(<-errs).NotTo(HaveOccurred())
 		}
-		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(HaveLen(accounts))
+		Eventually(accountsWithPods).WithArguments(ctx, ns).Should(HaveLen(accounts))
 	})
 
 	It("is refused with the name of a missing Secret if podlease does not copy it", func(ctx SpecContext) {

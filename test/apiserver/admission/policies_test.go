@@ -51,8 +51,8 @@ var _ = Describe("A sidecar's token", Ordered, func() {
 	BeforeAll(func(ctx SpecContext) {
 		ns = namespace(ctx)
 		own, other = admitted(ctx, ns, pod("readiness", "gate")), admitted(ctx, ns, pod())
-		Eventually(accountsWith).WithArguments(ctx, ns, "podlease-sidecar").Should(HaveLen(1))
 		c = as(ctx, ns, "default", own)
+		Eventually(quotes).WithArguments(ctx, c, other).Should(BeTrue(), "the Role lists the last Pod")
 	})
 
 	It("can publish the role of its own Pod", func(ctx SpecContext) {

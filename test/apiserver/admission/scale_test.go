@@ -208,6 +208,8 @@ func table(ctx context.Context, r *replica, start time.Duration, creations []tim
 		{"resident memory, steady", fmt.Sprintf("%.0f kB", after.sum("process_resident_memory_bytes")/1024)},
 		{"heap, steady", fmt.Sprintf("%.0f kB", after.sum("go_memstats_heap_alloc_bytes")/1024)},
 		{"CPU per minute, steady", fmt.Sprintf("%.2f s", growth("process_cpu_seconds_total"))},
+		{fmt.Sprintf("requests to the API server for the start and %d new Pods", len(creations)),
+			before.sum("rest_client_requests_total")},
 		{"requests to the API server per minute, steady", growth("rest_client_requests_total")},
 		{"admission by the controller, p50 and p99 at most", fmt.Sprintf("%v, %v", after.quantile(admission, .5),
 			after.quantile(admission, .99))},

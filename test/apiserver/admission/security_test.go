@@ -2,6 +2,7 @@ package admission_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -179,7 +180,7 @@ var _ = Describe("The first Pod of a namespace", func() {
 			Eventually(func(g Gomega) {
 				_, err := admin.CoreV1().Secrets(ns).Get(ctx, "podlease-default", metav1.GetOptions{})
 				g.Expect(err).NotTo(HaveOccurred())
-				for _, role := range []string{"podlease-sidecar", "podlease-sidecar-leases"} {
+				for _, role := range []string{defaultRole, "podlease-sidecar-leases"} {
 					_, err = admin.RbacV1().RoleBindings(ns).Get(ctx, role, metav1.GetOptions{})
 					g.Expect(err).NotTo(HaveOccurred())
 				}
@@ -269,8 +270,66 @@ var _ = Describe("A stolen token of the controller", Ordered, ContinueOnFailure,
 		Expect(refusedByPolicy(err)).To(BeTrue(), "%v", err)
 		Eventually(dataOf(ctx, ns, "podlease-default")).ShouldNot(BeEmpty())
 		Expect(thief.CoreV1().Secrets(ns).Delete(ctx, "podlease-default", dryRun)).To(Succeed())
-		Expect(thief.RbacV1().RoleBindings(ns).Delete(ctx, "podlease-sidecar", dryRun)).To(Succeed())
+		Eventually(thief.RbacV1().RoleBindings(ns).Delete).WithArguments(ctx, defaultRole, dryRun).Should(Succeed())
 	})
+
+	DescribeTable("writes only Roles with the rights of a sidecar for named Pods",
+		func(ctx SpecContext, change func(*rbacv1.Role)) {
+			Eventually(listedPods).WithArguments(ctx, ns).ShouldNot(BeEmpty())
+			role, err := admin.RbacV1().Roles(ns).Get(ctx, defaultRole, metav1.GetOptions{})
+			Expect(err).NotTo(HaveOccurred())
+			role.ObjectMeta = metav1.ObjectMeta{Name: "podlease-pods-other"}
+			roles, dryRun := thief.RbacV1().Roles(ns), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}
+			Expect(roles.Create(ctx, role, dryRun)).Error().NotTo(HaveOccurred())
+			change(role)
+			_, err = roles.Create(ctx, role, dryRun)
+			Expect(refusedByPolicy(err)).To(BeTrue(), "%v", err)
+		},
+		Entry("another name", func(r *rbacv1.Role) { r.Name = "other" }),
+		Entry("all Pods", func(r *rbacv1.Role) { r.Rules[0].ResourceNames = nil }),
+		Entry("another verb", func(r *rbacv1.Role) { r.Rules[0].Verbs = []string{"patch", "update"} }),
+		Entry("one more rule", func(r *rbacv1.Role) {
+			r.Rules = append(r.Rules, rbacv1.PolicyRule{
+				APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list"},
+			})
+		}),
+		Entry("no mark for the sidecar's policy", func(r *rbacv1.Role) { r.Rules = r.Rules[:2] }),
+		Entry("a mark that never applies", func(r *rbacv1.Role) { r.Rules[2].ResourceNames = []string{"x"} }),
+	)
+
+	It("changes no Role or RoleBinding of a user", func(ctx SpecContext) {
+		const name = "podlease-pods-mine"
+		grant(ctx, ns, "mine", name, []string{"pods"}, []string{"get"})
+		Eventually(listedPods).WithArguments(ctx, ns).ShouldNot(BeEmpty())
+		role, err := admin.RbacV1().Roles(ns).Get(ctx, defaultRole, metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		role.ObjectMeta = metav1.ObjectMeta{Name: name, Labels: role.Labels}
+		binding, err := admin.RbacV1().RoleBindings(ns).Get(ctx, name, metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		binding.Labels = role.Labels
+		refused := MatchError(refusedByPolicy, "refusedByPolicy")
+		_, err = thief.RbacV1().Roles(ns).Update(ctx, role, metav1.UpdateOptions{})
+		Expect(err).To(refused)
+		Expect(thief.RbacV1().Roles(ns).Delete(ctx, name, metav1.DeleteOptions{})).To(refused)
+		_, err = thief.RbacV1().RoleBindings(ns).Update(ctx, binding, metav1.UpdateOptions{})
+		Expect(err).To(refused)
+	})
+
+	DescribeTable("binds a Role only to the ServiceAccount in its name",
+		func(ctx SpecContext, subject rbacv1.Subject) {
+			other := namespace(ctx)
+			subject.Namespace = cmp.Or(subject.Namespace, other)
+			Expect(objects.Create(ctx, &rbacv1.Role{ObjectMeta: in(other, defaultRole)})).To(Succeed())
+			_, err := thief.RbacV1().RoleBindings(other).Create(ctx, &rbacv1.RoleBinding{
+				ObjectMeta: in(other, defaultRole), Subjects: []rbacv1.Subject{subject},
+				RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: defaultRole},
+			}, metav1.CreateOptions{})
+			Expect(refusedByPolicy(err)).To(BeTrue(), "%v", err)
+		},
+		Entry("a user", rbacv1.Subject{Kind: "User", Name: "default"}),
+		Entry("another account", rbacv1.Subject{Kind: "ServiceAccount", Name: "other"}),
+		Entry("another namespace", rbacv1.Subject{Kind: "ServiceAccount", Name: "default", Namespace: "default"}),
+	)
 
 	It("reads only its own Secrets", func(ctx SpecContext) {
 		_, err := admin.CoreV1().Secrets(system).Create(ctx, secret("someone-elses", corev1.SecretTypeOpaque),

@@ -150,6 +150,7 @@ var _ = Describe("podlease doctor", func() {
 		pod{ns, "web", "web-b", "standby", answersAs("standby", "held by good/web-a"), nil}.create(ctx)
 		allow(ctx, ns, "default", rbacv1.PolicyRule{
 			APIGroups: []string{""}, Resources: []string{"pods/status"}, Verbs: []string{"patch"},
+			ResourceNames: []string{"web-a", "web-b"},
 		})
 		installWebhook(ctx, serveWebhook())
 		eventually(ctx, func(g Gomega) {

@@ -69,9 +69,9 @@ func specsOfFailures() {
 		w.waitRunning(ctx, 2)
 		v := w.watch(ctx)
 		start := boottime.Now()
-		w.kubectl(ctx, "delete", "rolebinding", "podlease-sidecar")
+		w.kubectl(ctx, "delete", "rolebinding", "podlease-pods-default")
 		Eventually(func() (*rbacv1.RoleBinding, error) {
-			return client.RbacV1().RoleBindings(ns).Get(ctx, "podlease-sidecar", metav1.GetOptions{})
+			return client.RbacV1().RoleBindings(ns).Get(ctx, "podlease-pods-default", metav1.GetOptions{})
 		}).WithContext(ctx).WithTimeout(10 * time.Second).WithPolling(20 * time.Millisecond).
 			Should(HaveField("Subjects", HaveLen(1)))
 		report("RoleBinding restored after", "%v", (boottime.Now() - start).Round(time.Millisecond))
