@@ -81,28 +81,34 @@ type MissingError struct {
 
 func (e *MissingError) Error() string { return fmt.Sprintf("%s is missing: %s", e.Object, e.Remedy) }
 
-// SetupWithManager registers the controller. The controller reconciles a namespace when a Pod is
-// created or deleted there, and when the labels of the namespace, a Role, a RoleBinding, a Secret
-// or the Redis users change. Unused Secrets and bindings of ClusterRoles stay for the grace period.
+// SetupWithManager registers two controllers, so that a Secret never waits for a Role: a Pod cannot
+// start without its Secret. Unused Secrets and bindings of ClusterRoles stay for the grace period.
 func (n *Namespaces) SetupWithManager(mgr ctrl.Manager, period time.Duration) error {
 	n.grace.period = period
 	n.nextWrite = utilcache.NewExpiring()
+	return errors.Join(
+		n.watchSecrets(watchPods(mgr, "namespaces")).Complete(n.reconciler(n.provideSecrets)),
+		n.watchRights(watchPods(mgr, "rights")).Complete(n.reconciler(n.provideRights)),
+	)
+}
+
+// ofObject reconciles the namespace of an object.
+var ofObject = handler.TypedEnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []string {
+	return []string{o.GetNamespace()}
+})
+
+// watchPods begins a controller that reconciles a namespace when a Pod is created or deleted there.
+func watchPods(mgr ctrl.Manager, name string) *builder.TypedBuilder[string] {
 	// After a broken watch, a new Pod with an old name looks like an update.
 	createdOrDeleted := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		return e.ObjectOld.GetUID() != e.ObjectNew.GetUID()
 	}}
-	ofObject := handler.TypedEnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []string {
-		return []string{o.GetNamespace()}
-	})
-	itself := handler.TypedEnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []string {
-		return []string{o.GetName()}
-	})
-
-	b := builder.TypedControllerManagedBy[string](mgr).Named("namespaces").
+	return builder.TypedControllerManagedBy[string](mgr).Named(name).
 		WithOptions(controller.TypedOptions[string]{MaxConcurrentReconciles: parallelNamespaces}).
-		Watches(&corev1.Pod{}, ofObject, builder.WithPredicates(createdOrDeleted)).
-		Watches(&corev1.Namespace{}, itself, builder.WithPredicates(predicate.LabelChangedPredicate{}))
+		Watches(&corev1.Pod{}, ofObject, builder.WithPredicates(createdOrDeleted))
+}
 
+func (n *Namespaces) watchRights(b *builder.TypedBuilder[string]) *builder.TypedBuilder[string] {
 	for _, c := range n.Bindings {
 		b = b.WatchesRawSource(source.TypedKind(c, client.Object(&rbacv1.RoleBinding{}), ofObject))
 	}
@@ -110,6 +116,15 @@ func (n *Namespaces) SetupWithManager(mgr ctrl.Manager, period time.Duration) er
 		b = b.WatchesRawSource(source.TypedKind(n.OwnRBAC, client.Object(&rbacv1.Role{}), ofObject)).
 			WatchesRawSource(source.TypedKind(n.OwnRBAC, client.Object(&rbacv1.RoleBinding{}), ofObject))
 	}
+	return b
+}
+
+// watchSecrets follows the labels of namespaces, the Secrets and the Redis users.
+func (n *Namespaces) watchSecrets(b *builder.TypedBuilder[string]) *builder.TypedBuilder[string] {
+	itself := handler.TypedEnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []string {
+		return []string{o.GetName()}
+	})
+	b = b.Watches(&corev1.Namespace{}, itself, builder.WithPredicates(predicate.LabelChangedPredicate{}))
 	for name, q := range n.Quorums {
 		if q.Copies != nil {
 			b = b.WatchesRawSource(source.TypedKind(q.Copies, client.Object(&corev1.Secret{}), ofObject))
@@ -125,8 +140,7 @@ func (n *Namespaces) SetupWithManager(mgr ctrl.Manager, period time.Duration) er
 				})))
 		}
 	}
-
-	return b.Complete(reconcile.TypedFunc[string](n.reconcile))
+	return b
 }
 
 // usersOf returns the namespaces with Pods that use a quorum.
@@ -200,45 +214,60 @@ func (n *Namespaces) injectedPods(ctx context.Context, namespace string) ([]inje
 	return out, nil
 }
 
-func (n *Namespaces) reconcile(ctx context.Context, namespace string) (ctrl.Result, error) {
-	pods, err := n.injectedPods(ctx, namespace)
-	if err != nil {
-		return ctrl.Result{}, err
-	}
+// outcome collects the results of the steps of one reconciliation, so that a failed step delays no
+// other one.
+type outcome struct {
+	errs         []error
+	requeueAfter time.Duration
+}
 
-	var withLeaseTokens []injectedPod
+func (o *outcome) add(wait time.Duration, err error) {
+	switch {
+	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
+		err = nil
+	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
+		wait = staleRetry
+		err = nil
+	}
+	o.errs = append(o.errs, err)
+	o.requeueAfter = soonest(o.requeueAfter, wait)
+}
+
+// reconciler calls provide with the injected Pods of a namespace.
+func (n *Namespaces) reconciler(
+	provide func(ctx context.Context, namespace string, pods []injectedPod, out *outcome),
+) reconcile.TypedFunc[string] {
+	return func(ctx context.Context, namespace string) (ctrl.Result, error) {
+		pods, err := n.injectedPods(ctx, namespace)
+		if err != nil {
+			return ctrl.Result{}, err
+		}
+		var out outcome
+		provide(ctx, namespace, pods, &out)
+		return ctrl.Result{RequeueAfter: out.requeueAfter}, errors.Join(out.errs...)
+	}
+}
+
+func (n *Namespaces) provideSecrets(ctx context.Context, namespace string, pods []injectedPod, out *outcome) {
 	byQuorum := map[string][]injectedPod{}
 	for _, p := range pods {
 		byQuorum[p.status.Quorum] = append(byQuorum[p.status.Quorum], p)
-		if p.status.Fencing == annotations.FencingKubernetes {
-			withLeaseTokens = append(withLeaseTokens, p)
-		}
 	}
+	for quorum := range n.Quorums {
+		out.add(n.provideSecret(ctx, namespace, quorum, byQuorum[quorum]))
+	}
+}
 
-	var errs []error
-	var requeueAfter time.Duration
-	collect := func(wait time.Duration, err error) {
-		switch {
-		case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
-			err = nil
-		case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
-			wait = staleRetry
-			err = nil
-		}
-		errs = append(errs, err)
-		requeueAfter = soonest(requeueAfter, wait)
-	}
-
-	for quorum := range n.Quorums { // first, because Pods cannot start without the Secret
-		collect(n.provideSecret(ctx, namespace, quorum, byQuorum[quorum]))
-	}
+func (n *Namespaces) provideRights(ctx context.Context, namespace string, pods []injectedPod, out *outcome) {
 	if n.OwnRBAC != nil {
-		n.grantPods(ctx, namespace, pods, collect)
+		n.grantPods(ctx, namespace, pods, out)
 	} else {
-		collect(n.bind(ctx, namespace, SidecarRole, pods))
+		out.add(n.bind(ctx, namespace, SidecarRole, pods))
 	}
-	collect(n.bind(ctx, namespace, LeasesRole, withLeaseTokens))
-	return ctrl.Result{RequeueAfter: requeueAfter}, errors.Join(errs...)
+	withLeaseTokens := slices.DeleteFunc(pods, func(p injectedPod) bool {
+		return p.status.Fencing != annotations.FencingKubernetes
+	})
+	out.add(n.bind(ctx, namespace, LeasesRole, withLeaseTokens))
 }
 
 // soonest returns the shorter wait. Zero means that there is nothing to wait for.

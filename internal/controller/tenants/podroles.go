@@ -46,13 +46,11 @@ func podRules(pods []injectedPod) []rbacv1.PolicyRule {
 }
 
 // grantPods gives each ServiceAccount the rights of a sidecar for its own Pods. A name leaves the
-// Role without a grace period, because a Pod without podlease may take it. grantPods passes each
-// result to collect, so that one account's failure delays no other account.
-func (n *Namespaces) grantPods(ctx context.Context, namespace string, pods []injectedPod,
-	collect func(time.Duration, error)) {
+// Role without a grace period, because a Pod without podlease may take it.
+func (n *Namespaces) grantPods(ctx context.Context, namespace string, pods []injectedPod, out *outcome) {
 	found, err := n.podRoles(ctx, namespace)
 	if err != nil {
-		collect(0, err)
+		out.add(0, err)
 		return
 	}
 	byAccount := podsByAccount(pods)
@@ -60,14 +58,14 @@ func (n *Namespaces) grantPods(ctx context.Context, namespace string, pods []inj
 	for account, own := range byAccount {
 		wait, err := n.writePodRole(ctx, account, own, found[account])
 		pending[account] = wait > 0 || err != nil
-		collect(n.reportRefusal(own, wait, err))
+		out.add(n.reportRefusal(own, wait, err))
 	}
 	for account, unused := range found {
 		if len(byAccount[account]) == 0 {
-			collect(0, n.deletePodRole(ctx, unused))
+			out.add(0, n.deletePodRole(ctx, unused))
 		}
 	}
-	collect(0, n.unbindNamespace(ctx, namespace, pending))
+	out.add(0, n.unbindNamespace(ctx, namespace, pending))
 }
 
 // podRoles returns the controller's Roles and RoleBindings in a namespace, by ServiceAccount.
@@ -164,7 +162,8 @@ func (n *Namespaces) deletePodRole(ctx context.Context, unused podRole) error {
 		objects = append(objects, unused.binding)
 	}
 	for _, o := range objects {
-		if err := n.Client.Delete(ctx, o, client.Preconditions{UID: new(o.GetUID())}); client.IgnoreNotFound(err) != nil {
+		err := n.Client.Delete(ctx, o, client.Preconditions{UID: new(o.GetUID())})
+		if client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("delete the unused %T %s: %w", o, client.ObjectKeyFromObject(o), err)
 		}
 	}
