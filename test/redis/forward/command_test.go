@@ -95,7 +95,7 @@ func startCommand(pod *forwardtest.Pod) *child.Process {
 
 func startUnderExec(pod *forwardtest.Pod, command *exec.Cmd) *child.Process {
 	cmd := exec.Command(string(guard), append([]string{"exec", "--sidecar=http://" + pod.Sidecar.Addr,
-		"--sidecar-control=http://" + pod.Sidecar.Control, "--"}, command.Args...)...)
+		"--sidecar-control=http://" + pod.Sidecar.Control, "--on-loss=wait", "--"}, command.Args...)...)
 	cmd.Env, cmd.Stdin = sidecartest.Environment(appVariable+"="+pod.Addr(workload.Port.App)), command.Stdin
 	process, err := child.Start(cmd)
 	Expect(err).NotTo(HaveOccurred())
