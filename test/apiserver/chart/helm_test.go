@@ -39,8 +39,9 @@ func TestEachHelmRendersTheSameObjectsAloneAndAsADependency(t *testing.T) {
 		strings.ReplaceAll(ofPods, "POD", "quorumDefaults.deploy.pod")
 	parent := parentChart(t)
 	for name, values := range map[string]string{
-		"defaults":        "replicaCount=2",
-		"own nodes":       "quorums.default.nodes={rediss://a},quorums.default.secretName=own,quorumDefaults.namespaces=all",
+		"defaults": "replicaCount=2",
+		"own nodes": "quorums.default.nodes={rediss://a},quorums.default.secretName=own," +
+			"quorumDefaults.namespaces=all",
 		"a second quorum": "quorums.eu.deploy.enabled=true,quorums.eu.deploy.tls.enabled=true",
 		"removed defaults": "resources.limits=null,podSecurityContext.runAsUser=null," +
 			"quorumDefaults.deploy.enabled=null,quorumDefaults.deploy.podSecurityContext.fsGroup=null",
