@@ -12,6 +12,9 @@ import (
 // at both ends. A mark at the start selects the encoding, as for kubectl. Windows PowerShell writes
 // UTF-16 with one.
 func Decode(content string) string {
+	if len(content)%2 == 1 { // an editor may add a newline of one byte to UTF-16
+		content = strings.TrimSuffix(content, "\n")
+	}
 	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), content) // it replaces invalid UTF-16
 	return strings.TrimSpace(strings.ReplaceAll(text, "\ufeff", ""))            // joined files have several marks
 }

@@ -22,3 +22,9 @@ func TestDecode(t *testing.T) {
 		}
 	}
 }
+
+func TestANewlineOfOneByteMayFollowUTF16(t *testing.T) {
+	if got := textfile.Decode("\xff\xfep\x00w\x00\n"); got != "pw" {
+		t.Errorf("got %q, want pw", got)
+	}
+}

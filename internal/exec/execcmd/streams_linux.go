@@ -12,13 +12,15 @@ func whyNoRestart() string {
 	input := []unix.PollFd{{Fd: 0, Events: unix.POLLIN}}
 	_, _ = unix.Poll(input, 0)                         // after an error, the input counts as open
 	closedAndEmpty := input[0].Revents == unix.POLLHUP // as under cron
-	if _, hasData := dataStream(os.Stdin); hasData && !closedAndEmpty {
-		return "it could not read its standard input again"
+	in, hasData := dataStream(os.Stdin)
+	isSocket := in != nil && in.Mode()&os.ModeSocket != 0 // some shells and Node.js make their pipes of sockets
+	if (hasData || isSocket) && !closedAndEmpty {
+		return "it may have read a part of its standard input"
 	}
 
 	output, hasData := dataStream(os.Stdout)
 	if log, _ := dataStream(os.Stderr); hasData && !os.SameFile(output, log) {
-		return "it could not take back its standard output"
+		return "it may have written a part of its standard output"
 	}
 	return ""
 }

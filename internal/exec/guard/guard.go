@@ -109,9 +109,13 @@ func Run(ctx context.Context, cfg Config) (int, error) {
 	}
 }
 
-// next waits for an event. It returns the command's exit first, because the command may have exited
-// before the term ended.
+// next waits for an event. It returns a signal first, because that may have caused the command's exit. That
+// exit comes second, because the command may have exited before the term ended.
 func (d *driver) next(done *<-chan struct{}) Event {
+	if len(d.Signals) > 0 {
+		sig, _ := (<-d.Signals).(syscall.Signal)
+		return Event{Kind: Signalled, Signal: sig}
+	}
 	select {
 	case <-d.main:
 		return d.exited()

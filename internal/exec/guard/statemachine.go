@@ -136,8 +136,9 @@ func (m *StateMachine) commandGone(result Result, err error) {
 	}
 
 	interrupted := c.interrupted || result.Interrupted
+	askedWhileRunning := m.exits.askedWhileRunning() || result.Asked
 	// A supervisor's signal or the fuse can end the work before the keeper does.
-	workCut := result.WorkCut || result.LeftWork && (interrupted || m.exits.askedWhileRunning())
+	workCut := result.WorkCut || result.LeftWork && (interrupted || askedWhileRunning)
 	interrupted = interrupted && !result.LeftWork // its own process had exited before
 	m.wait = leaseWait{began: m.now}
 	if err == nil {
@@ -154,7 +155,7 @@ func (m *StateMachine) commandGone(result Result, err error) {
 	case err != nil:
 		m.report(Failed, &Effect{Kind: Exit, Err: err})
 	case workCut && result.Code == 0:
-		m.failCutWork(result.WorkNames)
+		m.failCutWork(result)
 	case interrupted && !asked && m.ExitOnLoss:
 		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Lost, Text: m.whyLossEnds()}})
 	case interrupted && !asked: // only the term has ended, so the command starts again in the next one
@@ -165,7 +166,7 @@ func (m *StateMachine) commandGone(result Result, err error) {
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case interrupted: // only a holder can record a run (rule 21)
 		m.report(Finished, exitAfterRecord(errLostBefore))
-	case m.exits.askedWhileRunning(): // a clean stop says nothing about the work, and code 0 could complete a Job
+	case askedWhileRunning: // a clean stop says nothing about the work, and code 0 could complete a Job
 		m.report(Finished, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.NotRecorded, Text: askedToExit}})
 	default:
 		m.phase = recording
@@ -174,17 +175,17 @@ func (m *StateMachine) commandGone(result Result, err error) {
 }
 
 // failCutWork ends a start whose own process has succeeded, but whose other work has not finished.
-func (m *StateMachine) failCutWork(names string) {
+func (m *StateMachine) failCutWork(result Result) {
 	outcome, why := Finished, "when a signal came"
 	switch {
 	case m.command.over:
 		why = "when the term ended"
-	case !m.exits.asked():
-		outcome, why = Failed, "in time"
+	case m.exits.last.number == 0 && !result.Asked && result.WorkNames != "":
+		outcome, why = Failed, "after a minute"
 	}
 	text := fmt.Sprintf("the command has left work that had not finished %s (processes: %s), so the run has failed: "+
 		"let the command wait for that work; start a daemon with setsid, and redirect its three standard streams",
-		why, cmp.Or(names, "unknown"))
+		why, cmp.Or(result.WorkNames, "they have ended"))
 	m.report(outcome, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Other, Text: text}})
 }
 
@@ -192,7 +193,8 @@ func (m *StateMachine) whyLossEnds() string {
 	if m.WhyNoRestart == "" {
 		return errLostBefore.Error()
 	}
-	return fmt.Sprintf("%v, and it does not start again, because %s: run the job again, or set --on-loss=wait",
+	return fmt.Sprintf("%v, and it does not start again, because %s: run the job again; "+
+		"for a service that needs no whole stream, set --on-loss=wait",
 		errLostBefore, m.WhyNoRestart)
 }
 

@@ -80,6 +80,7 @@ type keeper struct {
 
 	signaller
 
+	witness    int // see startWitness; 0 without a terminal
 	suspended  bool
 	cpuLimited bool
 }
@@ -212,6 +213,9 @@ func (k *keeper) start(l launch) error {
 	if err == nil {
 		k.bystander = newBystander() // idles in a group of its own, and shows if a supervisor signals all processes
 	}
+	if err == nil && l.foreground && k.AwaitsWork {
+		k.witness = startWitness(pid)
+	}
 	return err
 }
 
@@ -219,9 +223,12 @@ func (k *keeper) childChanged(pid int, state syscall.WaitStatus) {
 	switch {
 	case pid == k.bystander.pid && !state.Stopped():
 		k.bystander = bystander{}
+	case pid == k.witness && !state.Stopped():
+		k.witnessEnded(state)
 	case pid != int(k.status.PID) || k.status.Exited:
 		k.orphanEnded(state)
 	case !state.Stopped():
+		k.noteSupervisor()
 		k.status.Exited = true
 		k.status.EndedAt = boottime.Now()
 		k.status.Code = exitCode(state)

@@ -17,6 +17,7 @@ import (
 // workRuns also asks for the command's group, because /proc may be missing, or hide other users.
 func (k *keeper) workRuns() bool {
 	all, group := k.processes(), int(k.status.PID)
+	k.endSleeps(all)
 	groupIsSeen := slices.ContainsFunc(all, func(pid int) bool { return processes.GroupOf(pid) == group })
 	return slices.ContainsFunc(all, k.isWork) || !groupIsSeen && groupExists(group)
 }
@@ -26,7 +27,7 @@ var idlers = []string{"sleep", "gpg-agent"}
 
 // isWork is false for an idler, and for a daemon.
 func (k *keeper) isWork(pid int) bool {
-	orphaned := processes.Status(pid, "PPid") == strconv.Itoa(os.Getpid())
+	orphaned := isOrphan(pid)
 	switch {
 	case processes.Dying(pid): // the search can have missed its children, so repeat it after the reaping
 		return orphaned
@@ -35,6 +36,8 @@ func (k *keeper) isWork(pid int) bool {
 	}
 	return processes.InOwnSession(pid) || k.status.Code == 0 && keepsStream(pid)
 }
+
+func isOrphan(pid int) bool { return processes.Status(pid, "PPid") == strconv.Itoa(os.Getpid()) }
 
 // keepsStream reports whether a process reads a pipe, like a filter, or has one of the job's standard
 // streams. /dev/null and a terminal do not count. The kernel hides the files of a process like ssh-agent
@@ -70,15 +73,28 @@ func (k *keeper) cutWork() {
 	k.status.WorkNames = newLogText(strings.Join(slices.Compact(names), " "))
 }
 
-// orphanEnded notices Ctrl-C, which reaches the work without passing through the guard.
+// endSleeps ends each orphaned sleep. It may keep the input of a filter open, which would then never finish.
+func (k *keeper) endSleeps(pids []int) {
+	for _, pid := range pids {
+		if pid != k.witness && isOrphan(pid) && processes.Status(pid, "Name") == "sleep" {
+			k.signalProcess(pid, syscall.SIGTERM)
+		}
+	}
+}
+
+// orphanEnded notices a signal that has killed a part of the work, such as a SIGHUP. It leaves out the
+// signals with which a script ends its helpers.
 func (k *keeper) orphanEnded(state syscall.WaitStatus) {
-	byTerminal := state.Signaled() && (state.Signal() == syscall.SIGINT || state.Signal() == syscall.SIGQUIT)
-	k.status.WorkCut = k.status.WorkCut || k.status.AwaitsWork && byTerminal
+	ofScript := []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGPIPE}
+	if k.status.AwaitsWork && state.Signaled() && !slices.Contains(ofScript, state.Signal()) {
+		k.status.WorkCut = true
+	}
 }
 
 // setAwaitsWork records whether the keeper waits for such work. The command has ended only after that wait.
 func (k *keeper) setAwaitsWork(awaits bool) {
 	if k.status.AwaitsWork && !awaits {
+		k.noteSupervisor()
 		k.status.EndedAt = boottime.Now()
 	}
 	k.status.AwaitsWork = awaits

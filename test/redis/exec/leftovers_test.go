@@ -30,6 +30,8 @@ var _ = Describe("A process that outlives its script", func() {
 		Entry("in the background", "sh", "-c", `(sleep 1.5; echo whole) &`, SpecTimeout(behaviour.Timeout)),
 		Entry("after setsid", "setsid", "sh", "-c", `sleep 1.5; echo whole`, SpecTimeout(behaviour.Timeout)),
 		Entry("as a filter", "bash", "-c", `echo whole > >(sleep 1.5; cat)`, SpecTimeout(behaviour.Timeout)),
+		Entry("as a filter whose input a watchdog's sleep keeps open", "bash", "-c",
+			`exec > >(cat); (sleep 600; kill $$) & sleep 0.2; kill $!; echo whole`, SpecTimeout(behaviour.Timeout)),
 		Entry("as a filter in another session, as under su -c", "setsid", "--wait", "bash", "-c",
 			`exec 3>&1 >/dev/null 2>&1; echo whole > >(sleep 1.5; cat >&3)`, SpecTimeout(behaviour.Timeout)),
 	)
@@ -44,12 +46,15 @@ var _ = Describe("A process that outlives its script", func() {
 		Eventually(c.readLog).WithContext(ctx).Should(ContainSubstring("left"))
 		cut(c, node)
 		c.expectExitCode(ctx, 1)
-		Expect(c.Output()).To(MatchRegexp(`not finished %s \(processes: (tail|sh)\).*let the command wait`, why))
+		Expect(c.Output()).To(MatchRegexp(`not finished %s \(processes: (tail|sh|they have ended)\).*let the command wait`, why))
 		node.Thaw()
 		Expect(again(ctx, flags)).To(BeTrue())
 	},
 		Entry("by a signal", "when a signal came", func(c *command, _ *redistest.Server) {
 			Expect(c.Signal(syscall.SIGTERM)).To(Succeed())
+		}, SpecTimeout(behaviour.Timeout)),
+		Entry("by a signal that asks for no exit", "when a signal came", func(c *command, _ *redistest.Server) {
+			Expect(c.Signal(syscall.SIGUSR1)).To(Succeed())
 		}, SpecTimeout(behaviour.Timeout)),
 		Entry("by a loss", "when the term ended", func(_ *command, node *redistest.Server) { node.Freeze() },
 			SpecTimeout(behaviour.Timeout)),

@@ -158,6 +158,14 @@ var _ = Describe("podlease exec on a terminal", func() {
 		Entry("with redirected input", "bash", guarded+" </dev/null"),
 	)
 
+	It("records no run after a Ctrl-C that the job handles", func(ctx SpecContext) {
+		flags := append(alone(), "--run-id=1")
+		script := lockFiles + `trap "exit 0" INT; echo ready >>"$LOG"; while :; do sleep 0.02; done`
+		t := newLockDir().terminal(ctx, guarded+`; echo "code $?"`, script, flags...)
+		t.press(ctrlC)
+		t.expect(ctx, "code 74")
+	})
+
 	It("lets the calling script continue if the job exits with code 130 by itself", func(ctx SpecContext) {
 		t := newLockDir().terminal(ctx, "bash -c '"+guarded+`; echo "code $?"'`, prompts+"; exit 130", alone()...)
 		t.press("no\n")

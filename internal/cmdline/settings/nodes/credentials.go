@@ -94,8 +94,8 @@ func (c *Credentials) Read(node Node) (Login, error) {
 	}, nil
 }
 
-const trimmedHint = "podlease has trimmed white space or a byte order mark from the credentials in the files, " +
-	"so the server must have them without that"
+const trimmedHint = "podlease has trimmed white space or a byte order mark from the files: " +
+	"if that is part of the credentials, change them on the server"
 
 // configure lets a node log in with these credentials.
 func (c *Credentials) configure(cfg *redisnode.Config, node Node) {

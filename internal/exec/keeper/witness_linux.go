@@ -1,0 +1,34 @@
+package keeper
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// This file finds a signal to exit that has reached the command without passing through the guard. The
+// command may handle it, and exit with 0 although its work is not done.
+
+// startWitness starts an idle process in the command's group, which Ctrl-C kills. It returns 0 if it cannot.
+func startWitness(group int) int {
+	path, err := exec.LookPath("sleep")
+	if err != nil {
+		return 0
+	}
+	pid, _ := syscall.ForkExec(path, []string{"sleep", "2147483647"}, &syscall.ProcAttr{
+		Dir: "/", Sys: &syscall.SysProcAttr{Setpgid: true, Pgid: group, Pdeathsig: syscall.SIGKILL},
+	})
+	return pid
+}
+
+func (k *keeper) witnessEnded(state syscall.WaitStatus) {
+	k.witness = 0
+	if state.Signaled() && (state.Signal() == syscall.SIGINT || state.Signal() == syscall.SIGQUIT) {
+		k.status.Asked = true
+		k.event.Asked = true
+	}
+}
+
+// noteSupervisor looks for a SIGTERM to all processes, which can end the command before the guard has got it.
+func (k *keeper) noteSupervisor() {
+	k.status.Asked = k.status.Asked || k.bystander.got(syscall.SIGTERM)
+}
