@@ -44,9 +44,10 @@ spec:
     reason: Forbidden
     message: >-
       this update removes podlease.io/mode and leaves several replicas, so each of them would work:
-      scale to 1 first, and keep one replica; or, if all may work, first set podlease.io/inject: "false" on the Pod template
+      scale to 1 first, and keep one replica; or, if all may work, set podlease.io/inject: "false" on the Pod template
+      in place of this update. Helm does not repeat a refused removal, so remove the key with kubectl patch
   - expression: variables.keepsOrDeclinesSidecar || request.kind.kind != 'DaemonSet'
     reason: Forbidden
     message: >-
       this update removes podlease.io/mode, so the app would work on each machine:
-      if it may, first set podlease.io/inject: "false" on the Pod template
+      if it may, set podlease.io/inject: "false" on the Pod template in place of this update

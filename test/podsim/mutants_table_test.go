@@ -53,7 +53,8 @@ func mutants() []mutant {
 		{"the restart rule spares a crash", overlap, in(restarts, crashes),
 			edit("internal/cmdline/exit/restart.go", `[]int32{OK, Unfit}`, `[]int32{OK, Settings, Unfit}`)},
 		{"one failed request ends the wait for a Job", "its Job's count", inJobs(),
-			edit("internal/sidecar/podstatus/deletion.go", `retries.failed(state{}, err)`, `return deletion{}, err`)},
+			edit("internal/sidecar/podstatus/deletion.go",
+				`retries.failed(state{}, err, listing.longestWait(err))`, `return deletion{}, err`)},
 
 		// The sidecar's side of the command.
 		{"a process that outlives SIGKILL counts as the app", noStart, in(worker, orphans),

@@ -231,7 +231,8 @@ func (w Workload) hiddenClients(c Cluster) (out []podplan.Finding) {
 			continue
 		}
 		name := "service/" + s.Name
-		gating := fmt.Sprintf("use readiness gating in place of the forwarder: the mode %q with %s: %s",
+		gating := fmt.Sprintf("use readiness gating in place of the forwarder: the mode %q with %s: %s, "+
+			"and maxUnavailable: 1",
 			annotations.ModeWorker, annotations.Readiness, annotations.ReadinessActive)
 		out = append(out, about(name, false, found(orAccept(gating, name),
 			"Service %s has externalTrafficPolicy: Local, but the forwarder gives its clients a Pod's address, "+

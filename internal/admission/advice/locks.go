@@ -49,7 +49,7 @@ func (w Workload) namesakes(c Cluster) (out []podplan.Finding) {
 		out = append(out, about(other.Kind, chosen, found(
 			fmt.Sprintf("if this %s replaces the %s, set %s: %s; otherwise set it to a new name, such as %[4]s-%s",
 				w.Kind, other.Kind, annotations.Lock, w.Lock(), strings.ToLower(w.Kind)),
-			"%s %s has the same default lock, so only one of both would work", other.Kind, other.Name))...)
+			"%s %s has the same default lock, so only one of them would work", other.Kind, other.Name))...)
 	}
 	return out
 }

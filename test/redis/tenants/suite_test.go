@@ -200,6 +200,7 @@ func clientAs(s *redistest.Server, credentials func() (user, password string)) *
 	options := s.AdminOptions()
 	options.Username, options.Password = credentials()
 	options.MaxRetries = -1
+	options.ReadTimeout = time.Minute // specs fill a node by scripts that take seconds
 	c := redis.NewClient(options)
 	DeferCleanup(c.Close)
 	return c
