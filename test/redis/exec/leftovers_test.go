@@ -46,7 +46,8 @@ var _ = Describe("A process that outlives its script", func() {
 		Eventually(c.readLog).WithContext(ctx).Should(ContainSubstring("left"))
 		cut(c, node)
 		c.expectExitCode(ctx, 1)
-		Expect(c.Output()).To(MatchRegexp(`not finished %s \(processes: (tail|sh|they have ended)\).*let the command wait`, why))
+		Expect(c.Output()).To(MatchRegexp(
+			`not finished %s \(processes: (tail|sh|they have ended)\).*let the command wait`, why))
 		node.Thaw()
 		Expect(again(ctx, flags)).To(BeTrue())
 	},
