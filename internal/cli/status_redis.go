@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -102,10 +103,8 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *redischeck.Nodes,
 	}
 
 	r := redisReport{Locks: []redisLock{}, allowIneligible: o.redis.AllowUnfit}
-	for _, lock := range locks {
-		l := redisLock{Lock: servers.Lock(ctx, o.names, lock, o.quarantine)}
-		l.Pods = labelled(candidates, l.Lock)
-		r.Locks = append(r.Locks, l)
+	for _, l := range servers.Read(ctx, o.names, locks, o.quarantine) {
+		r.Locks = append(r.Locks, redisLock{Lock: l, Pods: labelled(candidates, l)})
 	}
 	return r, nil
 }
@@ -135,9 +134,23 @@ func (r redisReport) problem() error {
 		case q.Answered-q.Ineligible < q.Needed && !r.allowIneligible:
 			return fmt.Errorf("lock %s: no quorum: %s: a lease needs %d eligible Redis nodes: "+
 				"fix the nodes, or add --allow-unfit-nodes if the candidates have it", l.Lock.Lock, answered(q), q.Needed)
+		case r.usable(l.Nodes) < q.Needed:
+			i := slices.IndexFunc(l.Nodes, func(v redischeck.LockOnNode) bool { return v.WritesRefused != "" })
+			return fmt.Errorf("lock %s: no quorum: %s: repair Redis node %s: %s",
+				l.Lock.Lock, answered(q), l.Nodes[i].Node, l.Nodes[i].WritesRefused)
 		}
 	}
 	return nil
+}
+
+// usable counts the nodes that can grant a lease, at least after their quarantine.
+func (r redisReport) usable(votes []redischeck.LockOnNode) (n int) {
+	for _, v := range votes {
+		if v.Error == "" && v.WritesRefused == "" && (v.Ineligible == "" || r.allowIneligible) {
+			n++
+		}
+	}
+	return n
 }
 
 func (r redisReport) writeTable(w io.Writer) error {
@@ -153,7 +166,7 @@ func (r redisReport) writeTable(w io.Writer) error {
 		if err := writeNodes(w, l.Nodes); err != nil {
 			return err
 		}
-		writeIneligible(w, l.Nodes)
+		writeObstacles(w, l.Nodes)
 		writeQuarantine(w, l.Lock)
 		if err := writePods(w, l); err != nil {
 			return err
@@ -180,6 +193,9 @@ func answered(q redischeck.VoteCount) string {
 	text := fmt.Sprintf("%d of %d Redis nodes answered", q.Answered, q.Size)
 	if q.Ineligible > 0 {
 		text += fmt.Sprintf(", %d of them ineligible", q.Ineligible)
+	}
+	if q.RefusesWrites > 0 {
+		text += fmt.Sprintf(", %d of them without accepting writes", q.RefusesWrites)
 	}
 	if q.RefusedCredentials > 0 {
 		text += fmt.Sprintf(", and %d refused the credentials", q.RefusedCredentials)
@@ -218,10 +234,16 @@ func writeNodes(w io.Writer, votes []redischeck.LockOnNode) error {
 	return table.Flush()
 }
 
-func writeIneligible(w io.Writer, votes []redischeck.LockOnNode) {
+func writeObstacles(w io.Writer, votes []redischeck.LockOnNode) {
 	for _, v := range votes {
 		if v.Ineligible != "" {
 			fmt.Fprintf(w, "  Redis node %s is ineligible: %s\n", v.Node, v.Ineligible)
+		}
+		if v.WritesRefused != "" {
+			fmt.Fprintf(w, "  Redis node %s refuses writes: %s\n", v.Node, v.WritesRefused)
+		}
+		if v.WritesUnknown != "" {
+			fmt.Fprintf(w, "  it is unknown whether Redis node %s accepts writes: %s\n", v.Node, v.WritesUnknown)
 		}
 	}
 }

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/base/redact"
@@ -50,6 +53,8 @@ type VoteCount struct {
 	Ineligible int `json:"ineligible"`
 	// RefusedCredentials counts the nodes that are up, but have not accepted the user or password.
 	RefusedCredentials int `json:"refusedCredentials"`
+	// RefusesWrites counts the nodes that have answered, but refuse writes.
+	RefusesWrites int `json:"refusesWrites"`
 }
 
 // LockOnNode is the state of one lock on one node.
@@ -68,20 +73,53 @@ type LockOnNode struct {
 	Ineligible string `json:"ineligible,omitempty"`
 	// Error is the reason why the node has not answered.
 	Error string `json:"error,omitempty"`
+	Writes
 
 	owner string
 	kind  redlock.ErrorKind // of Error
 }
 
-// Lock reads the state of one lock from all nodes. It changes nothing. quarantine is that of the
+// locksAtOnce bounds the requests that wait at one node, so that its candidates wait little behind them.
+const locksAtOnce = 64
+
+// Read returns the state of each lock on all nodes. It changes nothing. quarantine is that of the
 // candidates.
-func (n *Nodes) Lock(ctx context.Context, names Names, lock string, quarantine time.Duration) Lock {
-	l := Lock{Lock: plaintext.Escape(lock), Nodes: make([]LockOnNode, len(n.nodes))}
+func (n *Nodes) Read(ctx context.Context, names Names, locks []string, quarantine time.Duration) []Lock {
+	states := make([]Lock, len(locks))
+	for l, lock := range locks {
+		states[l] = Lock{Lock: plaintext.Escape(lock), Nodes: make([]LockOnNode, len(n.nodes))}
+	}
 	n.each(func(i int, node *redisnode.Node) {
-		l.Nodes[i] = vote(ctx, node, names.keys(lock), quarantine)
+		var away atomic.Pointer[LockOnNode] // a node that is away costs one time limit, and not one for each lock
+		var asking errgroup.Group
+		asking.SetLimit(locksAtOnce)
+		for l, lock := range locks {
+			asking.Go(func() error {
+				v := away.Load()
+				if v == nil {
+					v = new(vote(ctx, node, names.keys(lock), quarantine))
+				}
+				if v.kind == redlock.KindTimeout || v.kind == redlock.KindConnection {
+					away.Store(v)
+				}
+				states[l].Nodes[i] = *v
+				return nil
+			})
+		}
+		_ = asking.Wait() // each vote has its own error
+
+		// A server refuses writes for all locks alike, so one lock that the user may read is enough.
+		if l := slices.IndexFunc(states, func(l Lock) bool { return l.Nodes[i].Error == "" }); l >= 0 {
+			found := tryWrite(ctx, n.configs[i], names.keys(locks[l]))
+			for _, state := range states {
+				state.Nodes[i].Writes = found
+			}
+		}
 	})
-	l.count()
-	return l
+	for l := range states {
+		states[l].count()
+	}
+	return states
 }
 
 func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quarantine time.Duration) LockOnNode {
@@ -89,6 +127,7 @@ func vote(ctx context.Context, node *redisnode.Node, keys redlock.Keys, quaranti
 	r, err := ask(ctx, node, firstProbe(keys, quarantine))
 	if err != nil {
 		v.Error = err.Error()
+		v.kind = redlock.KindTimeout // ask has given up before the node
 		if failed, ok := errors.AsType[*redlock.NodeError](err); ok {
 			v.kind = failed.Kind
 		}
@@ -174,6 +213,9 @@ func countNodes(nodes []LockOnNode) VoteCount {
 		if v.Ineligible != "" {
 			q.Ineligible++
 		}
+		if v.Error == "" && v.WritesRefused != "" {
+			q.RefusesWrites++
+		}
 		if v.kind == redlock.KindAuth {
 			q.RefusedCredentials++
 		}
@@ -203,24 +245,19 @@ const scanBatch = 1000
 // Locks returns the names of all locks that have a key on a node. The user needs the permission
 // +scan, which candidates do not need.
 func (n *Nodes) Locks(ctx context.Context, names Names) ([]string, error) {
+	keys, errs := make([][]string, len(n.nodes)), make([]error, len(n.nodes))
+	n.each(func(i int, _ *redisnode.Node) { keys[i], errs[i] = scan(ctx, n.configs[i], names.KeyPrefix) })
+
 	found := map[string]bool{}
-	var failed error
-	for i, cfg := range n.configs {
-		keys, err := scan(ctx, cfg, names.KeyPrefix)
-		if err != nil {
-			failed = scanError(ctx, n.nodes[i], names, err)
-			continue
-		}
-		for _, key := range keys {
-			lock := strings.TrimPrefix(key, names.KeyPrefix)
-			if !strings.Contains(lock, naming.RunInfix) && !strings.Contains(lock, ":offer:") { // a record, or an offer
-				found[strings.TrimSuffix(lock, ":fence")] = true
-			}
+	for _, key := range slices.Concat(keys...) {
+		lock := strings.TrimPrefix(key, names.KeyPrefix)
+		if !strings.Contains(lock, naming.RunInfix) && !strings.Contains(lock, ":offer:") { // a record, or an offer
+			found[strings.TrimSuffix(lock, ":fence")] = true
 		}
 	}
 
-	if len(found) == 0 && failed != nil {
-		return nil, failed
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 && len(found) == 0 {
+		return nil, scanError(ctx, n.nodes[i], names, errs[i])
 	}
 
 	locks := make([]string, 0, len(found))

@@ -112,6 +112,39 @@ var _ = Describe("podlease status", func() {
 		Expect(r.stdout).To(And(ContainSubstring(`"ineligible":2`), ContainSubstring(`"ineligible":"may evict`)))
 	}, SpecTimeout(behaviour.Timeout))
 
+	DescribeTable("names the error of nodes that refuse writes, and fails if the others are no quorum",
+		func(ctx SpecContext, setting, code string) {
+			servers := redistest.Cluster(GinkgoTB(), 3)
+			for i, s := range servers[:2] {
+				Expect(s.Client().ConfigSet(ctx, setting, "1").Err()).To(Succeed())
+				r := run(ctx, "status", redisFlag(servers...), "orders")
+				Expect(r.stdout).To(ContainSubstring("node %s refuses writes: %s", s.Addr(), code))
+				Expect(r.code).To(Equal(i), r.stderr)
+				Expect(strings.Contains(r.stderr, code)).To(Equal(i == 1), r.stderr)
+			}
+			Expect(servers[2].Client().DBSize(ctx).Result()).To(BeZero())
+		},
+		Entry("a full server", "maxmemory", "OOM", SpecTimeout(behaviour.Timeout)),
+		Entry("a server that misses its replicas", "min-replicas-to-write", "NOREPLICAS", SpecTimeout(behaviour.Timeout)),
+	)
+
+	// With a time limit for each lock, or for each few of them, the spec's own limit would end first.
+	It("waits only once for a node that stalls, and keeps the order of the locks", func(ctx SpecContext) {
+		servers := redistest.Cluster(GinkgoTB(), 3)
+		Expect(servers[1].Client().Do(ctx, "client", "pause", 600_000, "write").Err()).To(Succeed())
+		args := []string{"status", redisFlag(servers...), "-o=json"}
+		for i := range 10_000 {
+			args = append(args, fmt.Sprint("lock-", i))
+		}
+		locks := statusReport(run(ctx, args...)).Locks
+		Expect(locks).To(HaveLen(10_000))
+		for i, l := range locks {
+			Expect(l.Lock).To(Equal(fmt.Sprint("lock-", i)))
+			Expect(l.HolderKnown).To(BeTrue())
+			Expect(l.Nodes[1].Error).NotTo(BeEmpty())
+		}
+	}, SpecTimeout(behaviour.Timeout))
+
 	It("says that nodes refuse the credentials, as exec does", func(ctx SpecContext) {
 		wrong := []string{
 			redisFlag(redistest.Cluster(GinkgoTB(), 3)...), "--username=nobody", "--password-file=" + file("wrong"),
@@ -156,6 +189,7 @@ var _ = Describe("podlease status", func() {
 		Expect(r.stderr).To(And(ContainSubstring("name the locks"), ContainSubstring("scan")))
 		r = run(ctx, "status", redisFlag(limited), "--username=lock", "--password-file="+file("secret"), "orders")
 		Expect(r.code).To(BeZero(), r.stderr)
+		Expect(r.stdout).To(ContainSubstring("it is unknown whether Redis node %s accepts writes: NOPERM", limited.Addr()))
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("shows locks of other Redlock clients with --bare-key", func(ctx SpecContext) {
