@@ -44,7 +44,8 @@ func (t *tool) resume(ctx context.Context, k *cluster.Cluster, scope cluster.Sco
 		return err
 	}
 	// The record stays meanwhile, because the controller resumes all Pods when it is gone.
-	t.requestFor(k, scope, candidates[0]).GiveHeadStart(ctx, candidates, k.NewestRevisions(ctx, candidates))
+	newest, _ := k.NewestRevisions(ctx, candidates) // a guess is good enough for a head start
+	t.requestFor(k, scope, candidates[0]).GiveHeadStart(ctx, candidates, newest)
 
 	// Ctrl-C must not leave the old Pods paused. Each request has its own deadline.
 	ctx = context.WithoutCancel(ctx)

@@ -23,37 +23,51 @@ func (r Revisions) IsOld(c Candidate) bool {
 }
 
 // NewestRevisions reads the owners of the candidates, because the newest revision may have no Pod yet.
-// For a DaemonSet, or if it cannot read an owner, it takes the revision of the youngest Pod.
-func (c *Cluster) NewestRevisions(ctx context.Context, candidates []Candidate) Revisions {
+// Where the owner does not tell it, it takes the revision of the youngest Pod, and certain is false.
+func (c *Cluster) NewestRevisions(ctx context.Context, candidates []Candidate) (newest Revisions, certain bool) {
 	youngestFirst := func(a, b Candidate) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) }
-	newest := Revisions{}
+	newest, certain = Revisions{}, true
 	for _, candidate := range slices.SortedFunc(slices.Values(candidates), youngestFirst) {
 		if newest[candidate.Workload] == "" && podview.Revision(candidate.Pod) != "" {
-			newest[candidate.Workload] = c.newestRevision(ctx, candidate)
+			told := c.revisionOfOwner(ctx, candidate, candidates)
+			newest[candidate.Workload] = cmp.Or(told, podview.Revision(candidate.Pod))
+			certain = certain && told != ""
 		}
 	}
-	return newest
+	return newest, certain
 }
 
-func (c *Cluster) newestRevision(ctx context.Context, youngest Candidate) string {
+// revisionOfOwner returns the newest revision of the Pod's workload, or an empty string if it cannot tell.
+func (c *Cluster) revisionOfOwner(ctx context.Context, pod Candidate, candidates []Candidate) string {
 	apps := appsv1.SchemeGroupVersion.WithResource
-	switch owner := podview.Owner(youngest.Pod); owner.Kind {
+	switch owner := podview.Owner(pod.Pod); owner.Kind {
 	case "StatefulSet":
-		found, _ := c.Object(ctx, apps("statefulsets"), youngest.Namespace, owner.Name)
+		found, _ := c.Object(ctx, apps("statefulsets"), pod.Namespace, owner.Name)
 		if set, ok := found.(*appsv1.StatefulSet); ok {
 			return set.Status.UpdateRevision
 		}
 	case "ReplicaSet":
-		sets, _ := c.ListMetadata(ctx, apps("replicasets"), youngest.Namespace, metav1.ListOptions{})
+		sets, _ := c.ListMetadata(ctx, apps("replicasets"), pod.Namespace, metav1.ListOptions{})
 		sets = slices.DeleteFunc(sets, func(set *metav1.PartialObjectMetadata) bool {
 			workload := metav1.GetControllerOf(set)
-			return workload == nil || workload.Name != podview.WorkloadName(youngest.Pod)
+			return workload == nil || workload.Name != podview.WorkloadName(pod.Pod)
 		})
 		if len(sets) > 0 {
 			return slices.MaxFunc(sets, func(a, b *metav1.PartialObjectMetadata) int {
 				return cmp.Compare(podview.RevisionNumber(a), podview.RevisionNumber(b))
 			}).Name
 		}
+	case "DaemonSet": // it counts its templates, and only a Pod of the last one shows the revision
+		set, err := c.Metadata.Resource(apps("daemonsets")).Namespace(pod.Namespace).Get(ctx, owner.Name, metav1.GetOptions{})
+		if err != nil {
+			return ""
+		}
+		generation := set.Annotations[appsv1.DeprecatedTemplateGeneration]
+		for _, other := range candidates {
+			if other.Workload == pod.Workload && other.Labels[podview.TemplateGeneration] == generation {
+				return podview.Revision(other.Pod)
+			}
+		}
 	}
-	return podview.Revision(youngest.Pod)
+	return ""
 }

@@ -40,7 +40,7 @@ func (e *examination) rollouts(ctx context.Context) (success string, err error) 
 // failedTrial gives advice for the Pods of one workload. works says whether a Pod of their lock works.
 func (e *examination) failedTrial(ctx context.Context, pods []cluster.Candidate, works bool) {
 	workload := pods[0].Workload
-	newest := e.NewestRevisions(ctx, pods)
+	newest, certain := e.NewestRevisions(ctx, pods)
 	failed := idsOf(pods, func(c cluster.Candidate) bool { return c.CommandFailed() && !newest.IsOld(c) })
 	if len(failed) == 0 {
 		if !works {
@@ -57,6 +57,9 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Candidate,
 		wayBack = "run kubectl rollout undo; " + podview.RestoreAdvice
 	}
 	advice := "correct the command, or " + wayBack
+	if !certain { // the user may have gone back already, and a second undo would restore the failed revision
+		advice = "if the workload still has that revision, correct the command, and otherwise delete that Pod"
+	}
 	if works { // the controller repeats a trial only beside a working Pod
 		advice = "unless the event announces a second trial, " + advice
 	}

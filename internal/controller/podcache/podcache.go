@@ -22,9 +22,6 @@ const (
 	mostContainers = 32
 )
 
-// TemplateGeneration is the label in which a DaemonSet numbers the templates of its Pods.
-const TemplateGeneration = "pod-template-generation"
-
 // cachedAnnotations are the annotations that the controllers read.
 var cachedAnnotations = []string{
 	annotations.Status, annotations.Readiness, annotations.Paused, annotations.StepDown, annotations.Priority,
@@ -40,7 +37,7 @@ var cachedConditions = []corev1.PodConditionType{annotations.CommandWorks, annot
 // Trim returns a function that removes all fields that the controllers do not read, before the
 // cache stores the Pod.
 func Trim(roleLabel string) func(any) (any, error) {
-	cachedLabels := append([]string{roleLabel, appsv1.ControllerRevisionHashLabelKey, TemplateGeneration,
+	cachedLabels := append([]string{roleLabel, appsv1.ControllerRevisionHashLabelKey, podview.TemplateGeneration,
 		annotations.LockHash}, podview.HashLabels...)
 	return func(object any) (any, error) {
 		pod, ok := object.(*corev1.Pod)

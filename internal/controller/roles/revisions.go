@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -116,7 +115,7 @@ func (r owners) youngestRevision(
 		return revision{}, client.IgnoreNotFound(fmt.Errorf("read DaemonSet %s: %w", key, err))
 	}
 	generation := func(pod *corev1.Pod) int {
-		n, _ := strconv.Atoi(pod.Labels[podcache.TemplateGeneration])
+		n, _ := strconv.Atoi(pod.Labels[podview.TemplateGeneration])
 		return n
 	}
 	newest := slices.MaxFunc(pods, func(a, b *corev1.Pod) int {

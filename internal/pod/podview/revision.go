@@ -21,6 +21,9 @@ func Revision(pod *corev1.Pod) string {
 	return ""
 }
 
+// TemplateGeneration is the label in which a DaemonSet numbers the templates of its Pods.
+const TemplateGeneration = "pod-template-generation"
+
 // revisionAnnotations are the annotations in which Deployments and Argo Rollouts write a revision's
 // number.
 var revisionAnnotations = []string{"deployment.kubernetes.io/revision", "rollout.argoproj.io/revision"}
