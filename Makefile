@@ -32,6 +32,7 @@ INJECTED ?= 5000
 # The fault specs mostly wait, so two cores can run three at once.
 FAULTS := go run github.com/onsi/ginkgo/v2/ginkgo --procs 3 --no-color --timeout 24h
 GOTESTSUM_FLAGS ?= --format pkgname
+TEST_GROUP = $(GOTESTSUM) $(GOTESTSUM_FLAGS) --ignore-non-json-output-lines --raw-command -- hack/test
 # The compiler is faster if it collects its garbage only near a limit. Go's cache ignores these settings.
 COMPILING := GOGC=800 GOMEMLIMIT=1GiB hack/with-progress compiling
 # Arguments of hack/packages. The chart's commands and the benchmarks need the name redis-server itself.
@@ -89,7 +90,7 @@ test: linux ## Run the unit tests of every program, and the tests on real Redis
 	@hack/with-progress installing hack/packages $(TEST_PROGRAMS)
 	@$(COMPILING) $(MAKE) --silent $(GOTESTSUM)
 	@$(COMPILING) hack/test compile
-	@hack/with-progress testing $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test all
+	@hack/with-progress testing $(TEST_GROUP) all
 	@printf '\nLeft out (test/README.md has all suites):\n'; printf '  %-19s %s\n' \
 	  'make envtest' 'the core on envtest and Redis containers, and the rest of test/apiserver' \
 	  'make test-race' 'these tests with the race detector (needs gcc)' \
@@ -104,12 +105,12 @@ test: linux ## Run the unit tests of every program, and the tests on real Redis
 .PHONY: test-unit
 test-unit: linux $(GOTESTSUM) ## Run the unit tests and the tests in virtual time
 	@hack/packages gcc:build-essential
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test unit
+	$(TEST_GROUP) unit
 
 .PHONY: test-race
 test-race: linux $(GOTESTSUM) ## Run the concurrent tests of `make test` with the race detector
 	@hack/packages $(TEST_PROGRAMS) gcc:build-essential
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test race
+	$(TEST_GROUP) race
 
 .PHONY: gate
 gate: ## Run the checks that must pass before a change lands (as root; STEPS="lint test" selects)
@@ -122,18 +123,18 @@ test-slow: ## Run the checks that the gate leaves out, for hours (as root, with 
 .PHONY: test-integration
 test-integration: linux $(GOTESTSUM) ## Run the tests on real Redis
 	@hack/packages $(TEST_PROGRAMS) gcc:build-essential
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test integration
+	$(TEST_GROUP) integration
 
 .PHONY: test-load
 test-load: linux $(GOTESTSUM) ## Test the library with 10 000 goroutines and 100 000 locks, on real Redis
 	@hack/packages $(REDIS)
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test load
+	$(TEST_GROUP) load
 
 .PHONY: test-interop
 test-interop: $(GOTESTSUM) ## Run the tests with other software: containers, other clients, PostgreSQL, other languages
 	@hack/packages $(REDIS) gcc:build-essential psql:postgresql \
 	  python3:python3 node:nodejs npm:npm java:default-jdk-headless
-	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test interop
+	hack/with-docker $(TEST_GROUP) interop
 
 .PHONY: test-servers
 test-servers: ## Run the tests that need Redis on the newest Redis and Valkey of conda-forge (needs micromamba)
@@ -155,12 +156,12 @@ test-kernel: linux ## Run a Pod's programs at their memory limits, on Debian's k
 .PHONY: envtest
 envtest: linux $(GOTESTSUM) ## Run the tests on envtest and Redis containers (needs Docker or root)
 	@hack/packages $(REDIS) gcc:build-essential
-	hack/with-docker $(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test envtest
+	hack/with-docker $(TEST_GROUP) envtest
 
 .PHONY: test-chart
 test-chart: $(GOTESTSUM) $(HELM_UNITTEST) $(HELM_DOCS) ## Test the Helm chart, its Redis nodes, its README and config/
 	@hack/packages redis-server:redis-server
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test chart
+	$(TEST_GROUP) chart
 	$(HELM_UNITTEST) --strict charts/podlease
 	@$(HELM_DOCS) --chart-search-root charts/podlease --dry-run --log-level warning | \
 	  diff -u charts/podlease/README.md - || \
@@ -168,11 +169,11 @@ test-chart: $(GOTESTSUM) $(HELM_UNITTEST) $(HELM_DOCS) ## Test the Helm chart, i
 
 .PHONY: test-upgrade
 test-upgrade: $(GOTESTSUM) ## Check that the names of the last release still work, and run its programs beside new ones
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test upgrade
+	$(TEST_GROUP) upgrade
 
 .PHONY: test-image
 test-image: $(GOTESTSUM) ## Test the program that writes the images
-	$(GOTESTSUM) $(GOTESTSUM_FLAGS) --raw-command -- hack/test image
+	$(TEST_GROUP) image
 
 .PHONY: sim
 sim: ## Simulate the lock, whole Pods and rollouts from fixed seeds, explore small systems, and break each rule on purpose

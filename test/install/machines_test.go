@@ -79,6 +79,37 @@ func TestOnlyCICompilesToolsForEnvtest(t *testing.T) {
 	} {
 		out, err = offline.run(t, line)
 		g.Expect(err).To(HaveOccurred(), line)
-		g.Expect(out).To(HaveSuffix("no network"), line)
+		g.Expect(out).To(ContainSubstring("no network"), line)
+	}
+}
+
+// gotestsum counts each line of standard error as an error, and refuses other text than JSON without a flag.
+func TestOnlyAFailedInstallationOfToolsCountsAsAnError(t *testing.T) {
+	for group, target := range map[string]string{"envtest": "envtest", "chart": "test-chart", "upgrade": "test-upgrade"} {
+		t.Run(group, func(t *testing.T) {
+			g := NewWithT(t)
+			fresh := machine{
+				"redis-server": "echo Redis server v=7.0.15", "prometheus": "", "busybox": "", "git": "",
+				"ln":         need.Program(t, "cp", "coreutils") + ` "$HOME/git" "$3"`, // so the link has a target
+				"micromamba": `echo solving >&2; mkdir -p "$5"`,
+				"go": `case "$1 $2" in
+				  "list -m") echo example ;;
+				  "list -f") echo example/test/apiserver/admission ;;
+				  get* | mod*) echo no network >&2; exit 1 ;;
+				esac`,
+			}
+			out, err := fresh.run(t, "hack/test "+group+" 2>$HOME/errors && echo errors: $(cat $HOME/errors)")
+			g.Expect(err).NotTo(HaveOccurred(), out)
+			g.Expect(out).To(MatchRegexp(`(?s)^cluster: installing .*\nsolving\n.*errors:$`))
+
+			fresh["micromamba"] = "exit 1"
+			out, err = fresh.run(t, "PODLEASE_TEST_ROOT=yes hack/test "+group+" 2>&1 >/dev/null")
+			g.Expect(err).To(HaveOccurred(), out)
+			g.Expect(out).To(MatchRegexp(`^hack/test: test/cluster/cluster build helm.* has failed`))
+
+			recipe, err := exec.CommandContext(t.Context(), "make", "-C", "../..", "--dry-run", target).Output()
+			g.Expect(err).NotTo(HaveOccurred())
+			g.Expect(string(recipe)).To(MatchRegexp(`--ignore-non-json-output-lines .*hack/test ` + group))
+		})
 	}
 }
