@@ -356,6 +356,13 @@ scale: ## Measure the controller with PODS Pods (50000), INJECTED of them with t
 	  -ginkgo.focus "The controller with many Pods" -ginkgo.no-color -ginkgo.timeout 3h -v \
 	  -scale.pods $(PODS) -scale.injected $(INJECTED)
 
+.PHONY: speed
+speed: linux ## Measure each command and webhook with 10 and 1000 locks, 3 minutes (SPEEDFLAGS="-bench Speed/1000//status")
+	@hack/packages $(REDIS) /usr/bin/time:time ip:iproute2
+	@go mod download
+	@assets=$$(hack/envtest-assets) && KUBEBUILDER_ASSETS=$$assets PATH=$$PATH:/usr/sbin go test -timeout 1h \
+	  -exec 'unshare --map-root-user --net' ./test/apiserver/speed -bench . -benchtime 1x $(SPEEDFLAGS)
+
 .PHONY: bench-build
 bench-build:
 	@hack/packages redis-server:redis-server haproxy:haproxy
