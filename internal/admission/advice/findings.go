@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -81,13 +80,22 @@ func (w Workload) standbysAreReadyAndIdle() bool { return w.JobSpec == nil && w.
 // selectedBy reports whether the Service selects the workload's active Pod.
 func (w Workload) selectedBy(s *corev1.Service, c Cluster) bool { return c.selects(s, w.Pod) }
 
-// selects reports whether the Service selects the Pod while it is active.
+// selects reports whether the Service selects the Pod while it is active. It copies nothing, because
+// doctor asks for each pair of a Service and a workload.
 func (c Cluster) selects(s *corev1.Service, pod *corev1.Pod) bool {
 	if s.Namespace != pod.Namespace || len(s.Spec.Selector) == 0 {
-		return false // before the copy of the labels, because doctor asks for each Service of the cluster
+		return false
 	}
-	active := labels.Merge(pod.Labels, labels.Set{c.roleLabel(): annotations.RoleActive})
-	return labels.SelectorFromSet(s.Spec.Selector).Matches(active)
+	for key, wanted := range s.Spec.Selector {
+		value, has := pod.Labels[key]
+		if key == c.roleLabel() {
+			value, has = annotations.RoleActive, true
+		}
+		if !has || value != wanted {
+			return false
+		}
+	}
+	return true
 }
 
 // mayReachApp reports false for a port of the sidecar or of another container, such as for metrics.

@@ -26,9 +26,15 @@ func (w Workload) keepsLock() bool { return !w.Batch() && w.Replicas > 0 }
 
 // ofSameLock returns the workloads that have w's lock. They may include w.
 func (w Workload) ofSameLock(c Cluster) (same []Workload) {
+	lock := w.Lock()
 	for _, other := range c.Workloads {
+		// doctor asks for each pair of workloads, and most locks have the name of their workload.
+		hasOwnName := other.Job == nil && other.Template.Annotations[annotations.Lock] == ""
+		if hasOwnName && !strings.HasSuffix(lock, other.Name) {
+			continue
+		}
 		other.Namespace = cmp.Or(other.Namespace, w.Namespace) // a manifest may name none
-		if other.Lock() == w.Lock() && other.WantsSidecar() {
+		if other.Lock() == lock && other.WantsSidecar() {
 			same = append(same, other)
 		}
 	}
