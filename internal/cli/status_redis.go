@@ -84,14 +84,18 @@ type labelledPod struct {
 }
 
 func (o *statusOptions) askRedis(ctx context.Context, servers *redischeck.Nodes, locks []string) (report, error) {
-	var candidates []cluster.Candidate
+	byLock := map[string][]cluster.Candidate{}
 	if o.Namespace != "" || o.All {
 		k, err := cluster.Connect(o.Config)
 		if err != nil {
 			return nil, err
 		}
-		if candidates, err = k.Find(ctx, o.Scope, ""); err != nil {
+		candidates, err := k.Find(ctx, o.Scope, "")
+		if err != nil {
 			return nil, err
+		}
+		for _, c := range candidates {
+			byLock[c.Lock] = append(byLock[c.Lock], c)
 		}
 	}
 
@@ -104,7 +108,7 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *redischeck.Nodes,
 
 	r := redisReport{Locks: []redisLock{}, allowIneligible: o.redis.AllowUnfit}
 	for _, l := range servers.Read(ctx, o.names, locks, o.quarantine) {
-		r.Locks = append(r.Locks, redisLock{Lock: l, Pods: labelled(candidates, l)})
+		r.Locks = append(r.Locks, redisLock{Lock: l, Pods: labelled(byLock[l.Lock], l)})
 	}
 	return r, nil
 }
@@ -114,9 +118,6 @@ func (o *statusOptions) askRedis(ctx context.Context, servers *redischeck.Nodes,
 func labelled(candidates []cluster.Candidate, l redischeck.Lock) []labelledPod {
 	var pods []labelledPod
 	for _, c := range candidates {
-		if c.Lock != l.Lock {
-			continue
-		}
 		holds := l.Holder == c.ID() || strings.HasSuffix(l.Holder, "/"+c.ID())
 		pods = append(pods, labelledPod{
 			Namespace: c.Namespace, Name: c.Name, Role: c.Label(),
