@@ -11,6 +11,7 @@ import (
 
 	"github.com/podlease/podlease/internal/cli/adopt"
 	"github.com/podlease/podlease/internal/cli/imageconfig"
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -158,6 +159,7 @@ func readImage(
 ) ([]adopt.ImageConfig, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the registry has not answered within %v", limit))
 	defer cancel()
+	progress.Step(ctx, "asking the image's registry")
 	return callOrCancel(ctx, func() ([]adopt.ImageConfig, error) { return imageconfig.Read(ctx, image, architectures) })
 }
 

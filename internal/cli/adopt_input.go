@@ -22,6 +22,7 @@ import (
 	"github.com/podlease/podlease/internal/cli/adopt"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/manifest"
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/internal/cli/shortlist"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
@@ -146,7 +147,10 @@ func (o *adoptOptions) readFiles(ctx context.Context) (objects []metav1.Object, 
 		o.warnAboutKustomizations(found)
 		files = append(files, found...)
 	}
-	for _, file := range files {
+	for n, file := range files {
+		if file != "-" { // the user may be typing
+			progress.Step(ctx, "reading file %d of %d", n+1, len(files))
+		}
 		read, err := callOrCancel(ctx, func() ([]metav1.Object, error) { return manifest.ReadFile(ctx, file) })
 		if err != nil {
 			return nil, rejectFile(file, err)

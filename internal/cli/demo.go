@@ -43,7 +43,7 @@ func (t *tool) prepareDemo(flags *settings.Flags) action {
 			return err
 		}
 		opt.Out = t.Stdout
-		opt.Color = wantsColor(t.Stdout, flags)
+		opt.Color = wantsColor(t.process.Stdout, flags)
 		return demo.Run(ctx, opt)
 	}
 }

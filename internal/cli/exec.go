@@ -32,7 +32,7 @@ func (t *tool) execCommand() *cobra.Command {
 			if err := opt.Complete(flags, args); err != nil {
 				return err
 			}
-			return opt.Run(ctx, t.Process)
+			return opt.Run(ctx, t.process)
 		}
 	})
 	c.AddCommand(t.probeCommand())
@@ -54,7 +54,7 @@ func (t *tool) probeCommand() *cobra.Command {
 			if err := opt.Complete(flags, args); err != nil {
 				return err
 			}
-			return opt.Run(ctx, t.Process)
+			return opt.Run(ctx, t.process)
 		}
 	})
 }

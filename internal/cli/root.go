@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/podlease/podlease/internal/base/redact"
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 	"github.com/podlease/podlease/internal/exec/execcmd"
@@ -38,7 +39,10 @@ const (
 
 // tool is one call of the program.
 type tool struct {
-	execcmd.Process
+	// process has the real files, which exec hands to its command.
+	process execcmd.Process
+	// Stdout and Stderr erase the line of progress.
+	Stdout, Stderr io.Writer
 	// name is how the user calls the program.
 	name string
 	// version is empty unless this is a release build.
@@ -48,7 +52,12 @@ type tool struct {
 // Run runs one command line, beginning with the name of the program, and returns the exit code.
 // version is empty unless this is a release build.
 func Run(ctx context.Context, version string, args, env []string, stdout, stderr io.Writer) int {
-	t := &tool{Process: execcmd.Process{Env: env, Stdout: stdout, Stderr: stderr}, name: "podlease", version: version}
+	ctx, line := progress.On(ctx, stderr)
+	defer line.Erase()
+	t := &tool{
+		process: execcmd.Process{Env: env, Stdout: stdout, Stderr: stderr},
+		Stdout:  line.Around(stdout), Stderr: line.Around(stderr), name: "podlease", version: version,
+	}
 	program := filepath.Base(args[0])
 	args = args[1:]
 	switch strings.TrimSuffix(program, ".exe") {
@@ -59,7 +68,7 @@ func Run(ctx context.Context, version string, args, env []string, stdout, stderr
 	}
 	root := t.root()
 	root.SetArgs(args)
-	return exit.Report(root.ExecuteContext(ctx), "podlease", stderr)
+	return exit.Report(root.ExecuteContext(ctx), "podlease", t.Stderr)
 }
 
 func (t *tool) root() *cobra.Command {
@@ -187,7 +196,7 @@ func (t *tool) command(c *cobra.Command, prepare func(flags *settings.Flags) act
 		if helpAll {
 			return c.Help()
 		}
-		if err := flags.ReadEnv(t.Env); err != nil {
+		if err := flags.ReadEnv(t.process.Env); err != nil {
 			return err
 		}
 		return act(c.Context(), args)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/base/redact"
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
@@ -245,6 +246,7 @@ const scanBatch = 1000
 // Locks returns the names of all locks that have a key on a node. The user needs the permission
 // +scan, which candidates do not need.
 func (n *Nodes) Locks(ctx context.Context, names Names) ([]string, error) {
+	progress.Step(ctx, "listing the locks on the Redis nodes")
 	keys, errs := make([][]string, len(n.nodes)), make([]error, len(n.nodes))
 	n.each(func(i int, _ *redisnode.Node) { keys[i], errs[i] = scan(ctx, n.configs[i], names.KeyPrefix) })
 

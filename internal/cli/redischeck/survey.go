@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
@@ -90,6 +91,7 @@ const askTimeout = 5 * time.Second
 
 // ask sends one request and waits for the reply.
 func ask(ctx context.Context, node redlock.Node, req redlock.Request) (reply, error) {
+	progress.Step(ctx, "asking the Redis nodes")
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	req.Deadline, _ = ctx.Deadline()
