@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/podlease/podlease/internal/base/plaintext"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/cli/doctor"
 	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/cmdline/exit"
@@ -59,7 +60,7 @@ func (t *tool) doctorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := write(t.Stdout, opt.output, diagnosis{d}); err != nil {
+			if err := write(t.Stdout, opt.output, doctorOutput{d}); err != nil {
 				return err
 			}
 			return exitOf(d.Verdict)
@@ -83,14 +84,14 @@ func (o *doctorOptions) addFlags(flags *settings.Flags) {
 
 func (o *doctorOptions) diagnose(
 	ctx context.Context, flags *settings.Flags, version string,
-) (redischeck.Diagnosis, error) {
+) (diagnosis.Report, error) {
 	if o.timeout < time.Millisecond || o.timeout > time.Minute {
-		return redischeck.Diagnosis{}, flags.Reject("node-timeout", o.timeout.String(), timeoutAllowed)
+		return diagnosis.Report{}, flags.Reject("node-timeout", o.timeout.String(), timeoutAllowed)
 	}
 	if o.redis.Given() {
 		servers, err := o.open(flags)
 		if err != nil {
-			return redischeck.Diagnosis{}, err
+			return diagnosis.Report{}, err
 		}
 		defer servers.Close()
 		lease := redischeck.LeaseSettings{NodeTimeout: o.timeout, Quarantine: o.quarantine}
@@ -98,26 +99,26 @@ func (o *doctorOptions) diagnose(
 	}
 	k, err := connect(o.Config, "set --redis to "+flags.Allowed("redis"))
 	if err != nil {
-		return redischeck.Diagnosis{}, err
+		return diagnosis.Report{}, err
 	}
 	return doctor.Examine(ctx, k, o.Namespace, version)
 }
 
-func exitOf(v redischeck.Verdict) error {
+func exitOf(v diagnosis.Verdict) error {
 	switch v {
-	case redischeck.Unfit:
+	case diagnosis.Unfit:
 		return exit.Code(exit.Unfit)
-	case redischeck.Warning:
+	case diagnosis.Warning:
 		return exit.Code(exit.Other)
 	default:
 		return nil
 	}
 }
 
-// diagnosis is the output of podlease doctor.
-type diagnosis struct{ redischeck.Diagnosis }
+// doctorOutput is the output of podlease doctor.
+type doctorOutput struct{ diagnosis.Report }
 
-func (d diagnosis) writeTable(w io.Writer) error {
+func (d doctorOutput) writeTable(w io.Writer) error {
 	for _, node := range d.Nodes {
 		fmt.Fprintf(w, "%s: %s\n", node.Node, nodeWord(node))
 		writeChecks(w, node.Checks)
@@ -131,11 +132,11 @@ func (d diagnosis) writeTable(w io.Writer) error {
 }
 
 // word returns a verdict for people. JSON and YAML have the verdict itself.
-func word(v redischeck.Verdict) string {
+func word(v diagnosis.Verdict) string {
 	switch v {
-	case redischeck.Fit:
+	case diagnosis.Fit:
 		return "ok"
-	case redischeck.Unfit:
+	case diagnosis.Unfit:
 		return "error"
 	default:
 		return string(v)
@@ -143,29 +144,29 @@ func word(v redischeck.Verdict) string {
 }
 
 // checkWord calls advice that keeps the verdict a note, because people skip a line that begins with "ok".
-func checkWord(c redischeck.Check) string {
+func checkWord(c diagnosis.Check) string {
 	advises := c.Advice != "" || c.Docs != ""
-	if c.Verdict == redischeck.Fit && advises {
+	if c.Verdict == diagnosis.Fit && advises {
 		return "note"
 	}
 	return word(c.Verdict)
 }
 
-func nodeWord(node redischeck.Health) string {
-	if !node.Reachable() {
+func nodeWord(node diagnosis.Node) string {
+	if !node.Reachable {
 		return "not reachable"
 	}
 	return word(node.Verdict)
 }
 
-func title(c redischeck.Check) string {
+func title(c diagnosis.Check) string {
 	if c.Name == redischeck.QuarantineCheck {
 		return "quarantine"
 	}
 	return c.Name
 }
 
-func writeChecks(w io.Writer, checks []redischeck.Check) {
+func writeChecks(w io.Writer, checks []diagnosis.Check) {
 	verdictWidth, nameWidth := 0, 0
 	for _, c := range checks {
 		verdictWidth = max(verdictWidth, len(checkWord(c)))

@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 )
 
 func TestDoctorPrintsAdviceThatKeepsTheVerdictAsANote(t *testing.T) {
-	d := diagnosis{redischeck.Diagnosis{Verdict: redischeck.Fit}}
-	d.Add(redischeck.Check{Name: "roles", Verdict: redischeck.Fit, Found: "one holder"})
-	d.Add(redischeck.Check{Name: "zones", Verdict: redischeck.Fit, Found: "one zone", Advice: "add two"})
-	d.Add(redischeck.Check{Name: "probe", Verdict: redischeck.Fit, Found: "none: add one", Docs: "runbook.md"})
+	d := doctorOutput{diagnosis.Report{Verdict: diagnosis.Fit}}
+	d.Add(diagnosis.Check{Name: "roles", Verdict: diagnosis.Fit, Found: "one holder"})
+	d.Add(diagnosis.Check{Name: "zones", Verdict: diagnosis.Fit, Found: "one zone", Advice: "add two"})
+	d.Add(diagnosis.Check{Name: "probe", Verdict: diagnosis.Fit, Found: "none: add one", Docs: "runbook.md"})
 	const want = `  ok    roles  one holder
   note  zones  one zone
       → add two

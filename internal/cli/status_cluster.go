@@ -33,14 +33,14 @@ func fromCluster(ctx context.Context, k *cluster.Cluster, scope cluster.Scope, n
 		return nil, err
 	}
 
-	answers := k.Ask(ctx, candidates)
-	r := clusterReport{Locks: cluster.Locks(candidates, answers)}
+	members := k.Ask(ctx, candidates)
+	r := clusterReport{Locks: cluster.Locks(members)}
 
-	for _, namespace := range cluster.Forbidden(candidates, answers) {
+	for _, namespace := range cluster.Forbidden(members) {
 		r.Notes = append(r.Notes, fmt.Sprintf("you have no permission to query the sidecars in namespace %s, so only "+
 			"the Pods' labels are known: ask an administrator for the right to get pods/proxy there", namespace))
 	}
-	for _, finding := range k.Unobeyed(ctx, candidates, answers) {
+	for _, finding := range k.Unobeyed(ctx, members) {
 		r.Notes = append(r.Notes, finding.String())
 	}
 	for _, shared := range cluster.SharedMachines(candidates) {

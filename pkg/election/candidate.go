@@ -155,6 +155,8 @@ type Candidate struct {
 	changed      chan struct{}
 	reported     Leadership // the state at the last change
 	since        time.Time  // when the current role began
+	stateSince   time.Time
+	vacantSince  time.Time // zero while the candidate knows a holder
 	changes      map[Role]uint64
 	watch        nodeWatch
 	conflict     bool // the last check found settings that conflict with the holder's

@@ -705,6 +705,31 @@ func TestACandidateThatMustNotContendLogsTheReasonOnce(t *testing.T) {
 	})
 }
 
+func TestACandidateDatesItsStateAndTheLackOfAHolder(t *testing.T) {
+	bubble(t, func(w *world) {
+		a := w.run("a")
+		a.wantActive()
+		b := w.run("b")
+		time.Sleep(ttl)
+		before := b.Leadership()
+		if !before.NoHolderSince.IsZero() {
+			t.Errorf("b knows the holder %q, but has seen none since %v", before.Holder, before.NoHolderSince)
+		}
+
+		paused := time.Now()
+		b.Suspend("paused")
+		a.Suspend("paused")
+		time.Sleep(10 * ttl)
+		l := b.Leadership()
+		if !l.StateSince.Equal(paused) || !l.Since.Equal(before.Since) {
+			t.Errorf("the state began at %v and the role at %v, want %v and %v", l.StateSince, l.Since, paused, before.Since)
+		}
+		if late := l.NoHolderSince.Sub(paused); late < 0 || late > 2*ttl {
+			t.Errorf("b has seen no holder since %v, want soon after %v", l.NoHolderSince, paused)
+		}
+	})
+}
+
 func TestAReasonOmitsALossAfterAnotherCandidateHeldTheLease(t *testing.T) {
 	bubble(t, func(w *world) {
 		a := w.run("a")

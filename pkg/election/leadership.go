@@ -74,6 +74,10 @@ type Leadership struct {
 	Term string
 	// Since is the wall-clock time at which the current role began.
 	Since time.Time
+	// StateSince is the wall-clock time at which State began.
+	StateSince time.Time
+	// NoHolderSince is the wall-clock time since which Holder is empty. It is zero while there is one.
+	NoHolderSince time.Time
 	// ValidFor is how much longer the candidate is active if no renewal succeeds. It is 0 if the
 	// candidate is not active.
 	ValidFor time.Duration
@@ -115,6 +119,8 @@ func (l Leadership) Active() bool { return l.Role == Active }
 func (l Leadership) WithoutTimes() Leadership {
 	l.AsOf = time.Time{}
 	l.Since = time.Time{}
+	l.StateSince = time.Time{}
+	l.NoHolderSince = time.Time{}
 	l.ValidFor = 0
 	l.FinishFor = 0
 	l.HeldFor = 0

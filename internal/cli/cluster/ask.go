@@ -1,15 +1,17 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 const (
@@ -19,6 +21,8 @@ const (
 	askTimeout = 5 * time.Second
 )
 
+var errNoReply = fmt.Errorf("no reply within %v", askTimeout)
+
 // Answer is the reply of a sidecar about its candidate.
 type Answer struct {
 	sidecarclient.Document
@@ -26,12 +30,8 @@ type Answer struct {
 	Nodes []sidecarclient.Check
 	// Asked says whether the app has asked the sidecar. It is nil if the sidecar does not know.
 	Asked *bool
-	// Unready means that the sidecar's /readyz fails.
-	Unready bool
 	// Err is the reason if there is no reply. In this case, the other fields are not set.
 	Err error
-
-	passed bool // a second look has shown that the state did not last
 }
 
 // LacksQuorum reports whether the sidecar has answered that it reaches too few eligible nodes.
@@ -45,23 +45,52 @@ func (a Answer) LacksQuorum() bool {
 	return reached < a.Quorum.Needed
 }
 
-// Ask asks the sidecars of all candidates through the API server. The answers are in the same
-// order.
-func (c *Cluster) Ask(ctx context.Context, candidates []Candidate) []Answer {
+// InState reports whether the sidecar has answered with one of the states.
+func (a Answer) InState(states ...election.State) bool {
+	return slices.Contains(states, election.State(a.State))
+}
+
+// contends is also true without a reply, because the Pod's status then decides.
+func (a Answer) contends() bool {
+	return a.InState("", election.StateHeldByOther, election.StateContending)
+}
+
+// blocksLock reports whether the Pod holds the lease without being active.
+func (a Answer) blocksLock() bool { return !a.Active && a.Term != "" }
+
+// Ask asks the sidecars of all candidates through the API server. The members are in the same order.
+func (c *Cluster) Ask(ctx context.Context, candidates []Candidate) []Member {
 	answers, errs := askAll(ctx, c, candidates, func(ctx context.Context, sidecar sidecarclient.Client) (Answer, error) {
 		leadership, err := sidecar.Leadership(ctx)
 		if err != nil {
 			return Answer{}, err
 		}
 		ready, err := sidecar.Readiness(ctx)
-		return Answer{Document: leadership.Document, Nodes: ready.Nodes, Asked: ready.Asked, Unready: !ready.OK}, err
+		return Answer{Document: leadership.Document, Nodes: ready.Nodes, Asked: ready.Asked}, err
 	})
-	for i, err := range errs {
-		if err != nil {
-			answers[i] = Answer{Err: err}
+	members := make([]Member, len(candidates))
+	for i, candidate := range candidates {
+		if errs[i] != nil {
+			answers[i] = Answer{Err: errs[i]}
+		}
+		members[i] = Member{candidate, answers[i]}
+	}
+	return members
+}
+
+// AskAgain is like Ask, but does not wait a second time for a sidecar that has used up its time limit.
+func (c *Cluster) AskAgain(ctx context.Context, candidates []Candidate, earlier []Member) []Member {
+	timedOut := map[types.UID]bool{}
+	for _, m := range earlier {
+		timedOut[m.UID] = errors.Is(m.Answer.Err, errNoReply)
+	}
+	members := c.Ask(ctx, slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return timedOut[c.UID] }))
+	for i, candidate := range candidates {
+		if timedOut[candidate.UID] {
+			members = slices.Insert(members, i, Member{candidate, Answer{Err: errNoReply}})
 		}
 	}
-	return answers
+	return members
 }
 
 // askAll returns a reply and an error for each candidate.
@@ -73,12 +102,11 @@ func askAll[T any](
 	asking.SetLimit(parallel)
 	for i, candidate := range candidates {
 		if reason := candidate.NotRunning(); reason != "" {
-			_, initFailure := candidate.FailingInit()
-			errs[i] = errors.New(cmp.Or(initFailure, "the sidecar does not run: "+reason))
+			errs[i] = errors.New("the sidecar does not run: " + reason)
 			continue
 		}
 		asking.Go(func() error {
-			ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, fmt.Errorf("no reply within %v", askTimeout))
+			ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, errNoReply)
 			defer cancel()
 			url := c.proxyURL(candidate.Namespace, candidate.Name, candidate.Port())
 			replies[i], errs[i] = ask(ctx, sidecarclient.Client{URL: url, HTTP: podProxy{c.http}})

@@ -110,22 +110,23 @@ func (c Candidate) SidecarKnown() bool {
 	return c.Sidecar != nil || c.Labels[annotations.Injected] != ""
 }
 
+// MayShareLock reports whether the Pod is set up for candidates in other clusters or namespaces.
+func (c Candidate) MayShareLock() bool { return podview.MayShareLock(c.Pod) }
+
 // NotRunning says why the sidecar's container does not run, or returns an empty string.
 func (c Candidate) NotRunning() string {
 	if c.Sidecar == nil {
 		return "the Pod has no container " + podview.ContainerName
 	}
-	for _, s := range slices.Concat(c.Status.InitContainerStatuses, c.Status.ContainerStatuses) {
-		switch {
-		case s.Name != podview.ContainerName:
-		case s.State.Waiting != nil:
-			return cmp.Or(s.State.Waiting.Reason, "waiting")
-		case s.State.Terminated != nil:
-			return cmp.Or(s.State.Terminated.Reason, "terminated")
-		}
-	}
-	if c.Status.PodIP == "" {
-		return "the Pod has not started"
+	stopped := slices.ContainsFunc(slices.Concat(c.Status.InitContainerStatuses, c.Status.ContainerStatuses),
+		func(s corev1.ContainerStatus) bool {
+			return s.Name == podview.ContainerName && (s.State.Waiting != nil || s.State.Terminated != nil)
+		})
+	switch {
+	case c.Status.PodIP == "":
+		return cmp.Or(StallOf(c.Pod).Text, "the Pod has not started")
+	case stopped:
+		return cmp.Or(StallOf(c.Pod).Text, "it has ended")
 	}
 	return ""
 }

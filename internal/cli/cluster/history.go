@@ -57,10 +57,10 @@ func (c *Cluster) History(ctx context.Context, candidates []Candidate) (History,
 			h.Since = since
 		}
 
-		answer := Answer{Document: sidecarclient.Document{Identity: lists[i].Identity}, Err: errs[i]}
+		member := Member{pod, Answer{Document: sidecarclient.Document{Identity: lists[i].Identity}, Err: errs[i]}}
 		for j, t := range h.Terms {
 			// A StatefulSet gives the name of a Pod that is gone to a new one, maybe on another machine.
-			if pod.HasIdentity(t.Holder, answer) && (!t.Approximate || t.Start.After(pod.CreationTimestamp.Time)) {
+			if member.HasIdentity(t.Holder) && (!t.Approximate || t.Start.After(pod.CreationTimestamp.Time)) {
 				h.Terms[j].Machine = pod.Spec.NodeName
 			}
 		}

@@ -15,15 +15,16 @@ import (
 
 // Unobeyed finds the locks whose role has no effect in any Pod, and for which no app has asked. It
 // omits a lock if a fact is unknown.
-func (c *Cluster) Unobeyed(ctx context.Context, candidates []Candidate, answers []Answer) (out []podplan.Finding) {
+func (c *Cluster) Unobeyed(ctx context.Context, members []Member) (out []podplan.Finding) {
 	byLock, mayBeObeyed := map[string][]Candidate{}, map[string]bool{}
-	for i, candidate := range candidates {
+	for _, m := range members {
+		candidate := m.Candidate
 		if candidate.NotRunning() != "" {
 			continue
 		}
 		byLock[candidate.Lock] = append(byLock[candidate.Lock], candidate)
 		// The annotations say nothing about a sidecar that the manifest contains.
-		if asked := answers[i].Asked; asked == nil || *asked || candidate.Labels[annotations.Injected] == "" {
+		if asked := m.Answer.Asked; asked == nil || *asked || candidate.Labels[annotations.Injected] == "" {
 			mayBeObeyed[candidate.Lock] = true
 		}
 	}

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,130 +9,120 @@ import (
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/nodelist"
+	"github.com/podlease/podlease/internal/pod/podview"
 	"github.com/podlease/podlease/pkg/election"
 )
 
-// This file tells an outage from a state that a healthy Pod leaves by itself. One clock decides for all
-// states, also for those of a later release: the age of the Pod's role.
+// This file says how long a healthy Pod needs for a change. Kubernetes dates the start and the end of a
+// Pod, and the sidecar dates its role and its state.
 
-// secondLookAfter covers a request for a fencing token, and the release of a lease that has come too late.
-const secondLookAfter = 3 * time.Second
+const (
+	// reactionTime is how long a sidecar, a kubelet or a controller may need to act on a change.
+	reactionTime = 15 * time.Second
+	// startTime is how long a new Pod may lack a machine, a volume, an image, or what a container awaits.
+	startTime = time.Minute
+	// ProgressDeadline is that of a Deployment. It bounds a start in which nothing has failed.
+	ProgressDeadline = 10 * time.Minute
+)
 
-// isOverdue reports whether a healthy Pod would work by now, or be able to take over.
-func (c Candidate) isOverdue(a Answer) bool {
-	initializes := c.Status.Phase == corev1.PodPending && c.Spec.NodeName != "" // that has no limit
-	if initializes || a.passed || a.countsDown() {
+// IsNew reports whether a Pod is still in its time to start.
+func IsNew(pod *corev1.Pod) bool { return time.Since(startOf(pod)) <= startTime }
+
+func startOf(pod *corev1.Pod) time.Time {
+	return cmp.Or(pod.Status.StartTime, &pod.CreationTimestamp).Time
+}
+
+// StartsOrEnds reports whether a Pod is starting or ending, and a healthy one could need this long.
+func StartsOrEnds(pod *corev1.Pod) bool {
+	stall := StallOf(pod)
+	hasVolumes := podview.Condition(pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionTrue
+	switch end := endOf(pod); {
+	case podview.Stranded(pod):
 		return false
+	case !end.IsZero():
+		return time.Since(end) <= reactionTime
+	case pod.Status.Phase == corev1.PodPending && hasVolumes && !stall.Failed: // a large image, or a migration
+		return time.Since(startOf(pod)) <= ProgressDeadline
 	}
-	return time.Since(c.roleSince(a)) > c.timeToSettle(a)
+	return (pod.Status.Phase == corev1.PodPending || stall.Failed) && IsNew(pod)
 }
 
-// roleSince returns when the Pod's role began, or else when the Pod was created. A deletion counts as
-// a new role.
-func (c Candidate) roleSince(a Answer) time.Time {
-	since := cmp.Or(a.Since.Time, c.CreationTimestamp.Time)
-	// A former holder has the annotation until its sidecar reaches the API server.
-	if labelled, err := time.Parse(time.RFC3339, c.Annotations[annotations.ActiveSince]); err == nil && c.IsActive(a) {
-		since = labelled
+// endOf returns the end of the grace period of a Pod that is deleted, or has done its job. It is zero
+// for other Pods.
+func endOf(pod *corev1.Pod) (end time.Time) {
+	if pod.DeletionTimestamp != nil {
+		return pod.DeletionTimestamp.Time
 	}
-	if c.DeletionTimestamp == nil {
-		return since
+	for _, s := range pod.Status.ContainerStatuses {
+		exit := s.State.Terminated
+		restarts := pod.Spec.RestartPolicy == corev1.RestartPolicyAlways ||
+			(pod.Spec.RestartPolicy == corev1.RestartPolicyOnFailure && exit != nil && exit.ExitCode != 0)
+		if exit == nil || restarts {
+			return time.Time{}
+		}
+		if at := exit.FinishedAt.Add(gracePeriod(pod)); at.After(end) {
+			end = at
+		}
 	}
-	return slices.MaxFunc([]time.Time{since, c.DeletionTimestamp.Add(-c.GracePeriod())}, time.Time.Compare)
+	return end
 }
 
-// timeToSettle gives each Pod as much time as a trial does. A Pod that ends its term also gets its
-// grace period, and a TTL, which covers its stop budget.
-func (c Candidate) timeToSettle(a Answer) time.Duration {
-	limit := podplan.StartLimit(c.Pod)
-	if a.endsTerm() {
-		limit += max(c.GracePeriod(), time.Duration(a.GracePeriodMs)*time.Millisecond) + nodelist.TTL(c.Pod)
+// GracePeriod returns the grace period of the Pod's deletion, or else that of its spec.
+func (c Candidate) GracePeriod() time.Duration { return gracePeriod(c.Pod) }
+
+func gracePeriod(pod *corev1.Pod) time.Duration {
+	seconds := cmp.Or(pod.DeletionGracePeriodSeconds, pod.Spec.TerminationGracePeriodSeconds, new(int64))
+	return time.Duration(min(*seconds, 1<<30)) * time.Second
+}
+
+// IsOverdue reports whether a healthy Pod would work by now, or be able to take over.
+func (m Member) IsOverdue() bool {
+	switch a := m.Answer; {
+	case StartsOrEnds(m.Pod), a.FinishForMs > 0:
+		return false
+	case podview.Stranded(m.Pod), m.CommandFailed(), a.Cause.Failed(), m.Paused() && a.InState(election.StatePaused):
+		return true // no healthy change leads here, and a Pod that keeps failing never stays in one state
+	case a.InState(election.StateWaitingForToken): // Pods that get no token take turns, so none waits long
+		return m.HasSettled()
+	case !m.Answered():
+		labelled, _ := time.Parse(time.RFC3339, m.Annotations[annotations.ActiveSince]) // zero for a standby
+		return time.Since(cmp.Or(labelled, startOf(m.Pod))) > podplan.StartLimit(m.Pod)
+	default:
+		// The role is at least as old as the state, which a sidecar may not date.
+		return a.AsOf.Sub(cmp.Or(a.StateSince, a.Since).Time) > m.timeForState()
+	}
+}
+
+// timeForState gives each state as much time as a trial gives to a start, also a state of a later release.
+func (m Member) timeForState() time.Duration {
+	limit := podplan.StartLimit(m.Pod)
+	switch a := m.Answer; {
+	case a.InState(election.StateQuarantine):
+		quarantine, _ := time.ParseDuration(m.flag("quarantine"))
+		return limit + max(quarantine, nodelist.TTL(m.Pod))
+	case a.blocksLock(), a.InState(election.StateSteppingDown, election.StateSteppedDown):
+		return limit + max(m.GracePeriod(), time.Duration(a.GracePeriodMs)*time.Millisecond) + nodelist.TTL(m.Pod)
 	}
 	return limit
 }
 
-// GracePeriod returns the grace period of the Pod's deletion, or else that of its spec.
-func (c Candidate) GracePeriod() time.Duration {
-	seconds := cmp.Or(c.DeletionGracePeriodSeconds, c.Spec.TerminationGracePeriodSeconds, new(int64))
-	return time.Duration(min(*seconds, 1<<30)) * time.Second
-}
+// HasSettled reports whether the sidecar has had its role long enough to reach Redis and to publish it.
+func (m Member) HasSettled() bool { return m.Answer.AsOf.Sub(m.Answer.Since.Time) > reactionTime }
 
-// InState reports whether the sidecar has answered with one of the states.
-func (a Answer) InState(states ...election.State) bool {
-	return slices.Contains(states, election.State(a.State))
-}
-
-// contends is also true without a reply, because the Pod's status then decides.
-func (a Answer) contends() bool {
-	return a.InState("", election.StateHeldByOther, election.StateContending)
-}
-
-// blocksLock reports whether the Pod holds the lease without being active.
-func (a Answer) blocksLock() bool { return !a.Active && a.Term != "" }
-
-// endsTerm reports whether the Pod may be waiting for the app of its last term.
-func (a Answer) endsTerm() bool {
-	keepsLease := a.blocksLock() && !a.InState(election.StateWaitingForToken)
-	return keepsLease || a.InState(election.StateSteppingDown, election.StateSteppedDown)
-}
-
-// countsDown reports whether the state ends at a set time. Users choose the length of a grace period,
-// a quarantine and a rest, so the age of the role says nothing about them.
-func (a Answer) countsDown() bool {
-	// A rest begins only when the app has stopped. Until then, the Pod keeps the lease, or becomes unready.
-	rests := a.InState(election.StateSteppedDown) && !a.blocksLock() && !a.Unready
-	return a.FinishForMs > 0 || a.InState(election.StateQuarantine) || rests
-}
-
-// looksStuck reports whether a Pod is overdue in a state in which it neither works nor contends. A
-// pause lasts on purpose.
-func (c Candidate) looksStuck(a Answer) bool {
-	unable := !a.Active && !a.contends() && !a.InState(election.StatePaused)
-	return (unable || a.blocksLock()) && c.isOverdue(a)
-}
-
-// AskTwice is like Ask, but takes a second look at each lock with a Pod that looks stuck. The role of a
-// standby may be days old when it begins to wait for a fencing token, so one reply cannot show that
-// such a state lasts. The result has the first replies, because they match the Pods' labels.
-func (c *Cluster) AskTwice(ctx context.Context, candidates []Candidate) []Answer {
-	return askTwice(ctx, candidates, c.Ask)
-}
-
-func askTwice(ctx context.Context, candidates []Candidate, ask func(context.Context, []Candidate) []Answer) []Answer {
-	answers := ask(ctx, candidates)
-	stuck := map[string]*Answer{} // by the Pod's ID
-	doubtful := map[string]bool{} // by lock
-	for i, c := range candidates {
-		if c.looksStuck(answers[i]) {
-			stuck[c.ID()] = &answers[i]
-			doubtful[c.Lock] = true
+// vacancyIsOverdue reports whether a healthy lock that has no active Pod would have one by now.
+func vacancyIsOverdue(members []Member) bool {
+	noneOnItsWay := true
+	for _, m := range members {
+		a := m.Answer
+		if a.blocksLock() {
+			return m.IsOverdue()
 		}
-	}
-	if len(stuck) == 0 {
-		return answers
-	}
-
-	select {
-	case <-time.After(secondLookAfter):
-	case <-ctx.Done():
-		return answers
-	}
-	again := slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return !doubtful[c.Lock] })
-	later := ask(ctx, again)
-	hasHolder := map[string]bool{}
-	for _, l := range Locks(again, later) {
-		hasHolder[l.Lock] = l.Holder != ""
-	}
-
-	for i, c := range again {
-		switch first := stuck[c.ID()]; {
-		case first == nil, later[i].Err != nil:
-		case first.blocksLock():
-			// Pods that get no fencing token take turns, so only a holder shows that the wait is over.
-			first.passed = hasHolder[c.Lock]
-		default:
-			first.passed = !c.looksStuck(later[i])
+		// This also holds while new Pods keep coming, as those of a CronJob do.
+		waitsLong := !a.NoHolderSince.IsZero() && a.AsOf.Sub(a.NoHolderSince.Time) > startTime+m.timeForState()
+		if waitsLong && !StartsOrEnds(m.Pod) {
+			return true
 		}
+		noneOnItsWay = noneOnItsWay && m.IsOverdue() && !a.InState(election.StateContending)
 	}
-	return answers
+	return noneOnItsWay
 }

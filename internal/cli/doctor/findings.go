@@ -6,14 +6,15 @@ import (
 	"slices"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/cluster"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 )
 
 // findings reports the findings of package advice for the workloads and their Pods. It makes the
 // same checks as the webhook does when a user applies a workload, but sees more of the cluster.
 func (e *examination) findings(ctx context.Context) (success string, err error) {
 	var facts advice.Cluster
-	if len(e.candidates) > 0 || slices.ContainsFunc(e.workloads, advice.Workload.WantsSidecar) {
+	if len(e.members) > 0 || slices.ContainsFunc(e.workloads, advice.Workload.WantsSidecar) {
 		facts = advice.ClusterOf(e.Surroundings(ctx, e.namespace, e.skip))
 	}
 	facts.Minor = e.Minor(ctx)
@@ -26,15 +27,15 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 		// A template with a mode has declined the sidecar, so moving the annotation would not help.
 		onlyOutsideTemplate := wantsSidecar(w.Object) && !w.WantsSidecar() && w.Mode == ""
 		if onlyOutsideTemplate {
-			e.report(sidecarMissing, redischeck.Warning, fmt.Sprintf("move the annotation to %s.metadata.annotations", w.Path),
+			e.report(sidecarMissing, diagnosis.Warning, fmt.Sprintf("move the annotation to %s.metadata.annotations", w.Path),
 				"%s has podlease.io/mode or podlease.io/inject itself, and no Pod with the sidecar", w.ID())
 			continue
 		}
 		reported[w.Namespace] = append(reported[w.Namespace], e.review(w, facts)...)
 	}
 
-	for i, c := range e.candidates {
-		if i > 0 && e.candidates[i-1].Lock == c.Lock {
+	for i, c := range e.members {
+		if i > 0 && e.members[i-1].Lock == c.Lock {
 			continue
 		}
 		facts.RoleLabel = c.RoleLabel()
@@ -50,11 +51,11 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 // review reports the findings of a workload, and returns them.
 func (e *examination) review(w advice.Workload, facts advice.Cluster) []advice.Finding {
 	facts.RoleLabel = e.roleLabels[len(e.roleLabels)-1]
-	var pods int32
-	for _, c := range e.candidates {
+	var pods []cluster.Member
+	for _, c := range e.members {
 		if w.Owns(c.Workload) {
 			facts.RoleLabel = c.RoleLabel()
-			pods++
+			pods = append(pods, c)
 		}
 	}
 	findings := advice.CheckOffline(w, facts, advice.Doctor).Findings
@@ -63,18 +64,20 @@ func (e *examination) review(w advice.Workload, facts advice.Cluster) []advice.F
 		if f.Severity == advice.Refusal && facts.Installed == nil && w.SetsTimes() {
 			f.Severity = advice.Suspicion
 		}
-		e.addFinding(w.Kind+" "+w.ID(), f, pods < w.WantedPods || w.Failure != "")
+		lacksPods := len(pods) < int(w.WantedPods) || w.Failure != ""
+		confirmed := f.Severity == advice.Suspicion && lacksPods &&
+			e.lasts(problem(f.Kind), w.ID(), w.Failure != "" || all(pods, cluster.Member.IsOverdue))
+		e.addFinding(w.Kind+" "+w.ID(), f, confirmed)
 	}
 	return findings
 }
 
-func (e *examination) addFinding(subject string, f advice.Finding, lacksPods bool) {
-	verdict := redischeck.Fit
-	confirmedSuspicion := f.Severity == advice.Suspicion && lacksPods
+func (e *examination) addFinding(subject string, f advice.Finding, confirmedSuspicion bool) {
+	verdict := diagnosis.Fit
 	if f.Severity >= advice.Mistake || confirmedSuspicion {
-		verdict = redischeck.Warning
+		verdict = diagnosis.Warning
 	}
-	e.diagnosis.Add(redischeck.Check{
+	e.add(diagnosis.Check{
 		Name: string(f.Kind), Verdict: verdict, Found: subject + ": " + f.Problem, Advice: f.Remedy,
 		Docs: problem(f.Section).docs(),
 	})

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
 )
@@ -81,7 +81,7 @@ func (e *examination) defaults(context.Context) (success string, err error) {
 	if s := e.installed.settings(); s != nil {
 		ordinary := podsettings.Metadata{Annotations: map[string]string{annotations.Quorum: s.Quorums[0]}}
 		if _, _, errs := podsettings.Parse(ordinary, *s); len(errs) > 0 {
-			e.report(defaultsRefusePods, redischeck.Warning, "correct the values below sidecar in podlease's chart",
+			e.report(defaultsRefusePods, diagnosis.Warning, "correct the values below sidecar in podlease's chart",
 				"the webhook refuses each Pod that has no times of its own: %v", errs.ToAggregate())
 		}
 	}

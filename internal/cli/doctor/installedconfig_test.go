@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/admission/advice"
-	"github.com/podlease/podlease/internal/cli/redischeck"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -23,7 +22,7 @@ func TestDefaultTimesThatRefuseEachOrdinaryPod(t *testing.T) {
 		e := &examination{}
 		err := e.installed.parse("quorums: {eu: {}}\nsidecar: " + sidecar)
 		e.check(t.Context(), "defaults", e.defaults)
-		got := e.diagnosis.Set
+		got := e.result.checks
 		if err != nil || len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {
 			t.Errorf("%s: %+v, want %q; error %v", sidecar, got, want, err)
 		}
@@ -55,8 +54,8 @@ func TestARefusalDependsOnTheInstalledSettings(t *testing.T) {
 		e := &examination{roleLabels: []string{annotations.Role}}
 		err := e.installed.parse(c.config)
 		e.review(w, advice.Cluster{Installed: e.installed.settings()})
-		if err != nil || (e.diagnosis.Verdict == redischeck.Warning) != c.warns {
-			t.Errorf("%s: %+v, want a warning: %v; error %v", name, e.diagnosis, c.warns, err)
+		if err != nil || warns(e) != c.warns {
+			t.Errorf("%s: %+v, want a warning: %v; error %v", name, e.result.checks, c.warns, err)
 		}
 	}
 }

@@ -20,11 +20,11 @@ func TestRunningPodsAreComparedWithTheInstalledList(t *testing.T) {
 		`default: {nodes: ["x:1", "y:1", "z:1"], sameAs: ["a:1", "b:1", "c:1"]}`: 0,
 		`other: {nodes: ["x:1"]}`: 0,
 	} {
-		e := &examination{candidates: []cluster.Candidate{{Pod: pod}}}
+		e := &examination{members: []cluster.Member{{Candidate: cluster.Candidate{Pod: pod}}}}
 		err := e.installed.parse("quorums:\n  " + quorum)
 		e.check(t.Context(), "installed node lists", e.installedLists)
-		if err != nil || len(e.diagnosis.Set) != problems {
-			t.Errorf("%s: %+v, want %d problems; error %v", quorum, e.diagnosis.Set, problems, err)
+		if err != nil || len(e.result.checks) != problems {
+			t.Errorf("%s: %+v, want %d problems; error %v", quorum, e.result.checks, problems, err)
 		}
 	}
 }

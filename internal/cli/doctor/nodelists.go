@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -17,13 +17,13 @@ import (
 // docs/architecture.md).
 func (e *examination) nodeLists(context.Context) (success string, err error) {
 	byLock, byQuorum := map[string][]cluster.Candidate{}, map[string][]cluster.Candidate{}
-	for _, c := range e.candidates {
+	for _, c := range e.members {
 		if nodelist.Of(c.Pod).Nodes == "" || !nodelist.MayHold(c.Pod, time.Now()) {
 			continue
 		}
-		byLock[c.Lock] = append(byLock[c.Lock], c)
+		byLock[c.Lock] = append(byLock[c.Lock], c.Candidate)
 		if status, injected := podview.ReadStatus(c.Annotations); injected {
-			byQuorum[status.Quorum] = append(byQuorum[status.Quorum], c)
+			byQuorum[status.Quorum] = append(byQuorum[status.Quorum], c.Candidate)
 		}
 	}
 
@@ -31,14 +31,14 @@ func (e *examination) nodeLists(context.Context) (success string, err error) {
 	for _, lock := range slices.Sorted(maps.Keys(byLock)) {
 		if lists := conflictAmong(byLock[lock]); lists != "" {
 			lockAtRisk = true
-			e.report(nodeListsDiffer, redischeck.Unfit, "scale all workloads of the lock to 0, and then up again",
+			e.report(nodeListsDiffer, diagnosis.Unfit, "scale all workloads of the lock to 0, and then up again",
 				"two Pods of lock %s could be active at once: %s", lock, lists)
 		}
 	}
 
 	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
 		if lists := conflictAmong(byQuorum[quorum]); lists != "" && !lockAtRisk {
-			e.report(nodeListsDiffer, redischeck.Unfit,
+			e.report(nodeListsDiffer, diagnosis.Unfit,
 				"go back to the old list, or scale the workloads with the old list to 0, and then up again",
 				"quorum %q has changed by more than one Redis node, so Pods with the old list cannot be replaced: %s",
 				quorum, lists)

@@ -4,55 +4,43 @@ import (
 	"context"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// obstacles looks for holders that cannot work, or that no standby can replace. Scripts use the exit
-// code, so only lasting obstacles count.
+// obstacles looks for holders that cannot work, or that no standby can replace. The Pods of a Job are
+// no replicas, so it leaves them out.
 func (e *examination) obstacles(context.Context) (success string, err error) {
-	byLock := map[string][]int{} // indexes into e.candidates and e.answers
-	for i, c := range e.candidates {
-		byLock[c.Lock] = append(byLock[c.Lock], i)
-	}
-	for i, holder := range e.candidates {
-		if !holder.IsActive(e.answers[i]) || podview.OwningJob(holder.Pod) != "" {
-			continue
-		}
-		if o := holder.Obstacle(e.answers[i]); o.Lasting {
-			e.report(activePodUnready, redischeck.Warning, "read the Pod's events and its app's log; to move the role, "+
-				"run podlease step-down "+holder.Lock, "%s is active, but %s", holder.ID(), o.Text)
-		}
-		if blocked := e.blockedStandbys(holder, byLock[holder.Lock]); len(blocked) > 0 {
-			e.report(noUsableStandby, redischeck.Warning, "repair or resume a standby",
-				"no standby of lock %s can take over: %s", holder.Lock, some(blocked))
+	for members := range cluster.ByLock(e.members) {
+		for _, holder := range filter(members, cluster.Member.IsActive) {
+			if podview.OwningJob(holder.Pod) != "" {
+				continue
+			}
+			if o := holder.Obstacle(); o.IsFault() && e.lasts(activePodUnready, holder.ID(), holder.IsOverdue()) {
+				e.report(activePodUnready, diagnosis.Warning, "read the Pod's events and its app's log; to move the role, "+
+					"run podlease step-down "+holder.Lock, "%s is active, but %s", holder.ID(), o.Text)
+			}
+			if !holder.MayShareLock() && !holder.Paused() {
+				e.standbysOf(holder, filter(members, shouldTakeOver))
+			}
 		}
 	}
 	return "", nil
 }
 
-// blockedStandbys describes the standbys of a holder, if each has a lasting obstacle. ofLock has
-// the indexes of the candidates of the holder's lock.
-func (e *examination) blockedStandbys(holder cluster.Candidate, ofLock []int) (blocked []string) {
-	if holder.MayShareLock() || holder.Paused() {
-		return nil
-	}
-	for _, i := range ofLock {
-		c := e.candidates[i]
-		isStandby := !c.IsActive(e.answers[i]) && c.DeletionTimestamp == nil &&
-			c.Annotations[annotations.Copy] != annotations.CopyStandby
-		if !isStandby {
-			continue
-		}
-		o := c.Obstacle(e.answers[i])
-		// The checks of rollouts and of pauses report these two cases if they go wrong.
-		rollsOut := c.Workload == holder.Workload && podview.Revision(c.Pod) != podview.Revision(holder.Pod)
-		lockPaused := c.Annotations[annotations.LockPaused] != ""
-		if !o.Lasting || rollsOut || lockPaused {
-			return nil
-		}
-		blocked = append(blocked, c.ID()+" ("+o.Text+")")
-	}
-	return blocked
+// shouldTakeOver reports whether users count on a Pod as a standby.
+func shouldTakeOver(m cluster.Member) bool {
+	return m.IsStandby() && m.DeletionTimestamp == nil &&
+		m.Annotations[annotations.Copy] != annotations.CopyStandby && m.Annotations[annotations.LockPaused] == ""
 }
+
+func (e *examination) standbysOf(holder cluster.Member, standbys []cluster.Member) {
+	blocked := len(standbys) > 0 && all(standbys, func(m cluster.Member) bool { return m.Obstacle().IsFault() })
+	if blocked && e.lasts(noUsableStandby, holder.Lock, all(standbys, cluster.Member.IsOverdue)) {
+		e.report(noUsableStandby, diagnosis.Warning, "repair or resume a standby",
+			"no standby of lock %s can take over: %s", holder.Lock, describe(standbys, obstacleOf))
+	}
+}
+
+func obstacleOf(m cluster.Member) string { return m.Obstacle().Text }

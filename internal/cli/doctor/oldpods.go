@@ -13,20 +13,17 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// defaultProgressDeadline is that of a Deployment. The other kinds have none.
-const defaultProgressDeadline = 10 * time.Minute
-
 // oldPods names the old Pods for which new ones wait. That is a normal part of a rollout, so it changes
 // the exit code only if the wait will not end by itself.
 func (e *examination) oldPods(ctx context.Context) (success string, err error) {
-	waiting := map[string][]cluster.Candidate{} // by workload and reason
-	lastProgress := map[string]time.Time{}      // by workload
-	for _, c := range e.candidates {
+	waiting := map[string][]cluster.Member{} // by workload and reason
+	lastProgress := map[string]time.Time{}   // by workload
+	for _, c := range e.members {
 		if old, waits := podview.WaitsFor(c.Pod); waits && c.DeletionTimestamp == nil {
 			key := c.Workload + " " + old.Reason()
 			waiting[key] = append(waiting[key], c)
@@ -42,20 +39,20 @@ func (e *examination) oldPods(ctx context.Context) (success string, err error) {
 		old, failure := e.oldPod(ctx, first.Namespace, named)
 		err = errors.Join(err, failure)
 
-		found := some(idsOf(waiting[key], func(cluster.Candidate) bool { return true })) + ": " + named.Reason()
+		found := some(idsOf(waiting[key])) + ": " + named.Reason()
 		mayFinish := old.DeletionTimestamp != nil && time.Now().Before(old.DeletionTimestamp.Time)
 		switch idle := time.Since(lastProgress[first.Workload]); {
 		case podview.Stranded(old):
-			e.report(waitsForOldPod, redischeck.Warning, fmt.Sprintf("repair the machine; if you are sure that it is off, "+
+			e.report(waitsForOldPod, diagnosis.Warning, fmt.Sprintf("repair the machine; if you are sure that it is off, "+
 				"run kubectl delete pod --force --namespace %s %s", old.Namespace, old.Name),
 				"%s; that Pod's machine %s is silent", found, old.Spec.NodeName)
 		case idle > e.progressDeadline(first.Workload) && !mayFinish:
-			e.report(waitsForOldPod, redischeck.Warning,
+			e.report(waitsForOldPod, diagnosis.Warning,
 				"let the rollout replace all old Pods: check that it is not paused, has no partition, "+
 					"and that the new Pods are Ready",
 				"%s; the rollout has added no Pod for %v", found, idle.Round(time.Second))
 		default:
-			e.report(waitsForOldPod, redischeck.Fit, "", "%s", found)
+			e.report(waitsForOldPod, diagnosis.Fit, "", "%s", found)
 		}
 	}
 	return "", err
@@ -79,10 +76,10 @@ func (e *examination) progressDeadline(workload string) time.Duration {
 		case w.Deployment != nil && w.Deployment.ProgressDeadlineSeconds != nil:
 			return time.Duration(*w.Deployment.ProgressDeadlineSeconds) * time.Second
 		case w.StatefulSet != nil:
-			return defaultProgressDeadline + time.Duration(w.StatefulSet.MinReadySeconds)*time.Second
+			return cluster.ProgressDeadline + time.Duration(w.StatefulSet.MinReadySeconds)*time.Second
 		case w.DaemonSet != nil:
-			return defaultProgressDeadline + time.Duration(w.DaemonSet.MinReadySeconds)*time.Second
+			return cluster.ProgressDeadline + time.Duration(w.DaemonSet.MinReadySeconds)*time.Second
 		}
 	}
-	return defaultProgressDeadline
+	return cluster.ProgressDeadline
 }

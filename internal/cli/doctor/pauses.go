@@ -4,17 +4,17 @@ import (
 	"context"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
 // pauses finds active Pods of paused locks. kubectl annotate resumes only the present Pods. The lock
 // then works until the next rollout.
 func (e *examination) pauses(context.Context) (success string, err error) {
-	for i, c := range e.candidates {
+	for _, c := range e.members {
 		resumed := c.Annotations[annotations.LockPaused] != "" && c.Annotations[annotations.Paused] != annotations.True
-		if resumed && c.IsActive(e.answers[i]) {
-			e.report(lockStillPaused, redischeck.Warning, "run podlease resume --namespace "+c.Namespace+" "+c.Lock,
+		if resumed && c.IsActive() && e.lasts(lockStillPaused, c.ID(), true) {
+			e.report(lockStillPaused, diagnosis.Warning, "run podlease resume --namespace "+c.Namespace+" "+c.Lock,
 				"%s is active, but lock %s is still paused, so no new Pod can take over", c.ID(), c.Lock)
 		}
 	}
@@ -25,10 +25,11 @@ func (e *examination) pauses(context.Context) (success string, err error) {
 // pause is on purpose, and its record outlives a deleted workload.
 func (e *examination) pausesWithoutPods(ctx context.Context) (success string, err error) {
 	recorded, err := e.Pauses(ctx, cluster.Scope{Namespace: e.namespace, All: e.namespace == ""}, "")
+	candidates := cluster.CandidatesOf(e.members)
 	for _, p := range recorded {
-		if !p.HasPod(e.candidates) {
+		if !p.HasPod(candidates) {
 			found, remedy := p.WithoutPods()
-			e.report(lockStillPaused, redischeck.Fit, remedy, "%s", found)
+			e.report(lockStillPaused, diagnosis.Fit, remedy, "%s", found)
 		}
 	}
 	return "", err

@@ -19,11 +19,11 @@ func TestDoctorFindsAPauseThatEndedOnlyOnThePods(t *testing.T) {
 		"the pause has ended":                {"", "false", 0},
 	} {
 		s := newShop()
-		for _, c := range s.candidates {
+		for _, c := range s.members {
 			c.Annotations[annotations.LockPaused], c.Annotations[annotations.Paused] = tc.lockPaused, tc.paused
 		}
 		s.check(t.Context(), "pauses", s.pauses)
-		got := fmt.Sprint(s.diagnosis.Set)
+		got := fmt.Sprint(s.result.checks)
 		if strings.Count(got, "podlease resume --namespace shop shop/web") != tc.warnings {
 			t.Errorf("%s: got %s, want %d warnings", name, got, tc.warnings)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -28,12 +28,12 @@ type network struct {
 func (e *examination) peerPorts(ctx context.Context) (success string, err error) {
 	byLock := map[string][]cluster.Candidate{}
 	n := network{namespaces: map[string]labels.Set{}}
-	for _, c := range e.candidates {
+	for _, c := range e.members {
 		alike := func(o cluster.Candidate) bool { return o.Namespace == c.Namespace && labels.Equals(o.Labels, c.Labels) }
 		if c.Status.PodIP == "" || slices.ContainsFunc(byLock[c.Lock], alike) || !podplan.OutlineOf(c.Pod).Forwards() {
 			continue
 		}
-		byLock[c.Lock] = append(byLock[c.Lock], c)
+		byLock[c.Lock] = append(byLock[c.Lock], c.Candidate)
 		if err := e.readNetwork(ctx, c.Namespace, &n); err != nil {
 			return "", err
 		}
@@ -41,7 +41,7 @@ func (e *examination) peerPorts(ctx context.Context) (success string, err error)
 
 	for _, lock := range slices.Sorted(maps.Keys(byLock)) {
 		if closed := n.closedPeerPort(byLock[lock]); closed != "" {
-			e.report(peerPortClosed, redischeck.Warning,
+			e.report(peerPortClosed, diagnosis.Warning,
 				"allow the peer ports between the Pods of the lock, by their numbers, for ingress and for egress",
 				"connections through the standbys of lock %s fail, because no NetworkPolicy allows %s", lock, closed)
 		}

@@ -21,7 +21,7 @@ func TestOnlyARedisPodWithoutAKubeletMayNeedForce(t *testing.T) {
 			},
 		}}}
 		e.check(t.Context(), "placement", e.placement)
-		found := e.diagnosis.Set
+		found := e.result.checks
 		if got := len(found) == 1 && strings.Contains(found[0].Advice, "system redis-1 --force"); got != stranded {
 			t.Errorf("Ready has the reason %q: %+v, want a stranded Pod = %v", reason, found, stranded)
 		}

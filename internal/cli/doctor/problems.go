@@ -33,6 +33,7 @@ const (
 	sidecarMissing          problem = "sidecar-missing"
 	standbysShareMachine    problem = "standbys-share-machine"
 	strayPods               problem = "stray-pods"
+	twoActivePods           problem = "two-active-pods"
 	versionsDiffer          problem = "versions-differ"
 	waitsForOldPod          problem = "waits-for-old-pod"
 	webhookCallFailed       problem = "webhook-call-failed"

@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 	"github.com/podlease/podlease/internal/pod/placement"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -34,11 +33,10 @@ func (e *examination) placement(context.Context) (success string, err error) {
 		case !isRedis:
 		case podview.Stranded(p): // it needs other advice than a Pod that a deletion can move
 			s := placement.Stranded{Pod: r}
-			e.report(redisPodStranded, redischeck.Warning, s.Advice(), "%s", s.Found())
+			e.report(redisPodStranded, diagnosis.Warning, s.Advice(), "%s", s.Found())
 		case p.DeletionTimestamp != nil:
 		case r.Node == "":
-			e.report(redisNodeDown, redischeck.Warning, "make room on a machine that accepts the Pod: it preempts no other Pod",
-				"%s", joined("Redis Pod "+p.Name+" is not scheduled", podview.Condition(p, corev1.PodScheduled).Message))
+			e.reportIfUnscheduled(p)
 		default:
 			placed = append(placed, r)
 			e.reportIfStopped(p)
@@ -46,7 +44,7 @@ func (e *examination) placement(context.Context) (success string, err error) {
 	}
 
 	for _, s := range placement.Find(placed) {
-		e.report(redisPodsShareNode, redischeck.Warning, s.Advice(), "%s", s.Found())
+		e.report(redisPodsShareNode, diagnosis.Warning, s.Advice(), "%s", s.Found())
 	}
 
 	if len(placed) == 0 {
@@ -55,11 +53,18 @@ func (e *examination) placement(context.Context) (success string, err error) {
 	return fmt.Sprintf("%d Redis Pods, each on a Kubernetes node of its own", len(placed)), nil
 }
 
+func (e *examination) reportIfUnscheduled(p *corev1.Pod) {
+	if e.lasts(redisNodeDown, p.Name, !cluster.StartsOrEnds(p)) {
+		e.report(redisNodeDown, diagnosis.Warning, "make room on a machine that accepts the Pod: it preempts no other Pod",
+			"%s", joined("Redis Pod "+p.Name+" is not scheduled", podview.Condition(p, corev1.PodScheduled).Message))
+	}
+}
+
 // reportIfStopped reports a Redis Pod that has had time to start, and does not run. It ignores the
 // condition Ready, which is false in each quarantine.
 func (e *examination) reportIfStopped(p *corev1.Pod) {
-	if why := notStarted(p); why != "" && time.Since(p.CreationTimestamp.Time) > startTime {
-		e.report(redisNodeDown, redischeck.Warning,
+	if why := cluster.StallOf(p).Text; why != "" && e.lasts(redisNodeDown, p.Name, !cluster.StartsOrEnds(p)) {
+		e.report(redisNodeDown, diagnosis.Warning,
 			fmt.Sprintf("read its log and its events: kubectl describe pod --namespace %s %s", p.Namespace, p.Name),
 			"Redis Pod %s does not run: %s", p.Name, why)
 	}
@@ -89,7 +94,7 @@ func (e *examination) zones(ctx context.Context) (success string, err error) {
 	}
 
 	for _, z := range placement.FindSharedZones(pods, zoneOf) {
-		e.report(redisPodsShareZone, redischeck.Fit, z.Advice(), "%s", z.Found())
+		e.report(redisPodsShareZone, diagnosis.Fit, z.Advice(), "%s", z.Found())
 	}
 	return "", nil
 }
@@ -106,7 +111,7 @@ func (e *examination) connections(context.Context) (success string, err error) {
 		}
 		if sidecars := len(e.sidecarsOf(hostOf(p))); 100*sidecars >= nearlyFullPercent*most {
 			reported[quorum] = true
-			e.report(redisNearlyFull, redischeck.Warning,
+			e.report(redisNearlyFull, diagnosis.Warning,
 				fmt.Sprintf("raise quorums.%s.deploy.resources.limits.memory in the chart", quorum),
 				"%d sidecars use the Redis Pods of quorum %s, which are full at %d, and then refuse new ones",
 				sidecars, quorum, most)
@@ -128,8 +133,8 @@ func maxClientsOf(redis *corev1.Pod) int {
 
 // sidecarsOf returns the unfinished Pods whose sidecars use a Redis Pod's address, given as host or
 // as host:port.
-func (e *examination) sidecarsOf(address string) (pods []cluster.Candidate) {
-	for _, c := range e.candidates {
+func (e *examination) sidecarsOf(address string) (pods []cluster.Member) {
+	for _, c := range e.members {
 		if strings.Contains(nodelist.Of(c.Pod).Nodes, address) && !podview.Finished(c.Pod) {
 			pods = append(pods, c)
 		}

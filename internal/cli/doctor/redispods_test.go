@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 )
 
 // deployedPod returns a Pod of the quorum "default" with the chart's default size.
@@ -30,10 +30,15 @@ func deployedPod(name, node string) *corev1.Pod {
 func linesOf(e *examination, check func(context.Context) (string, error)) string {
 	e.check(context.Background(), "check", check)
 	var lines []string
-	for _, c := range e.diagnosis.Set {
+	for _, c := range e.result.checks {
 		lines = append(lines, joined(c.Name, c.Found, c.Advice))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// warns reports whether the last check has a warning.
+func warns(e *examination) bool {
+	return slices.ContainsFunc(e.result.checks, func(c diagnosis.Check) bool { return c.Verdict == diagnosis.Warning })
 }
 
 func TestARedisPodWithoutAMachineIsAProblem(t *testing.T) {
@@ -51,6 +56,7 @@ func TestARedisPodWithoutAMachineIsAProblem(t *testing.T) {
 
 func TestARedisPodThatCannotStartIsAProblem(t *testing.T) {
 	const placed, down = "check: 1 Redis Pods", "redis-node-down: Redis Pod redis-0 does not run: container redis "
+	const changes = "check: a change is under way: redis-0"
 	waits := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
 	exited := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}}
 	runs := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
@@ -59,9 +65,9 @@ func TestARedisPodThatCannotStartIsAProblem(t *testing.T) {
 		state corev1.ContainerState
 		want  string
 	}{
-		"its image is missing":            {time.Hour, waits, down + "waits: ImagePullBackOff"},
+		"its image is missing":            {time.Hour, waits, down + "waits with ImagePullBackOff"},
 		"it has just crashed again":       {time.Hour, exited, down + "has exited with code 1"},
-		"it is new":                       {0, waits, placed},
+		"it is new":                       {0, waits, changes},
 		"it is unready in its quarantine": {time.Hour, runs, placed},
 	} {
 		pod := deployedPod("redis-0", "a")
@@ -69,19 +75,18 @@ func TestARedisPodThatCannotStartIsAProblem(t *testing.T) {
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "redis", State: tc.state}}
 		e := &examination{components: []*corev1.Pod{pod}}
 		got := linesOf(e, e.placement)
-		warns := e.diagnosis.Verdict == redischeck.Warning
-		if !strings.HasPrefix(got, tc.want) || warns != (tc.want != placed) {
-			t.Errorf("%s: doctor says %q with the verdict %q, want %q", name, got, e.diagnosis.Verdict, tc.want)
+		if !strings.HasPrefix(got, tc.want) || warns(e) != (tc.want != changes && tc.want != placed) {
+			t.Errorf("%s: doctor says %+v, want %q", name, e.result.checks, tc.want)
 		}
 	}
 }
 
 func TestDoctorWarnsAt80PercentOfTheConnections(t *testing.T) {
-	sidecars := func(n int, nodes string, phase corev1.PodPhase) []cluster.Candidate {
-		return slices.Repeat([]cluster.Candidate{{Pod: &corev1.Pod{
+	sidecars := func(n int, nodes string, phase corev1.PodPhase) []cluster.Member {
+		return slices.Repeat([]cluster.Member{{Candidate: cluster.Candidate{Pod: &corev1.Pod{
 			Spec:   corev1.PodSpec{InitContainers: []corev1.Container{{Name: "podlease", Args: []string{"--redis=" + nodes}}}},
 			Status: corev1.PodStatus{Phase: phase},
-		}}}, n)
+		}}}}, n)
 	}
 	const nodes = "redis-0.redis.system.svc:6379,redis-1.redis.system.svc:6379"
 	for running, want := range map[int]string{
@@ -91,7 +96,7 @@ func TestDoctorWarnsAt80PercentOfTheConnections(t *testing.T) {
 	} {
 		e := &examination{
 			components: []*corev1.Pod{deployedPod("redis-0", "a"), deployedPod("redis-1", "b")},
-			candidates: slices.Concat(sidecars(running, nodes, corev1.PodRunning),
+			members: slices.Concat(sidecars(running, nodes, corev1.PodRunning),
 				sidecars(9, nodes, corev1.PodSucceeded), sidecars(9, "other:6379", corev1.PodRunning)),
 		}
 		if got := linesOf(e, e.connections); got != want {

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/placement"
 	"github.com/podlease/podlease/internal/pod/redisports"
 )
@@ -49,7 +49,7 @@ func (e *examination) reportClosedPort(quorum string, pods []*corev1.Pod, port i
 	if len(lacking) > 0 {
 		advice := fmt.Sprintf("open both ports: upgrade podlease's installed chart with --reuse-values "+
 			"--set quorums.%s.deploy.tls.enabled=true,quorums.%[1]s.deploy.tls.only=false", quorum)
-		e.report(redisPortClosed, redischeck.Warning, advice,
+		e.report(redisPortClosed, diagnosis.Warning, advice,
 			"the sidecars of %s use port %d (%s), which these Redis Pods lack: %s",
 			some(sets.List(cutOff)), port, how, strings.Join(lacking, ", "))
 	}
@@ -62,8 +62,8 @@ func (e *examination) plainPorts(context.Context) (success string, err error) {
 	byQuorum := e.redisPodsByQuorum()
 	for _, quorum := range slices.Sorted(maps.Keys(byQuorum)) {
 		if workloads := e.workloadsWithoutTLS(byQuorum[quorum]); len(workloads) > 0 {
-			e.diagnosis.Add(redischeck.Check{
-				Name: "redis-plain-port", Verdict: redischeck.Fit, Docs: redisPortClosed.docs(),
+			e.add(diagnosis.Check{
+				Name: "redis-plain-port", Verdict: diagnosis.Fit, Docs: redisPortClosed.docs(),
 				Found: fmt.Sprintf("these workloads still use port %d (without TLS) of quorum %s: %s",
 					redisports.Plain, quorum, strings.Join(workloads, ", ")),
 				Advice: "they send their passwords in clear text: when all Redis Pods have the TLS port and deferTLS is off, " +

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -51,7 +51,7 @@ func (e *examination) rights(ctx context.Context) (success string, err error) {
 		}
 	}
 
-	for _, c := range e.candidates {
+	for _, c := range e.members {
 		status, injected := podview.ReadStatus(c.Annotations)
 		if injected {
 			add(grant{sidecarRole, c.Namespace, c.Spec.ServiceAccountName}, c.Pod)
@@ -70,8 +70,8 @@ func (e *examination) rights(ctx context.Context) (success string, err error) {
 		if err != nil {
 			return "", fmt.Errorf("rights of ServiceAccount %s/%s: %w", g.namespace, g.account, err)
 		}
-		if !allowed {
-			e.report(rightsMissing, redischeck.Warning, fmt.Sprintf("check the controller and the Pod's events; "+
+		if !allowed && e.lasts(rightsMissing, g.namespace+"/"+newest[g].Name, true) {
+			e.report(rightsMissing, diagnosis.Warning, fmt.Sprintf("check the controller and the Pod's events; "+
 				"only with rbac.manage=false, run kubectl create rolebinding %[1]s --clusterrole %[1]s "+
 				"--namespace %[2]s --serviceaccount %[2]s:%[3]s",
 				g.role.name, g.namespace, g.account),

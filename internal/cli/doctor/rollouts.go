@@ -2,57 +2,98 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// rollouts looks for workloads whose new revision has not passed its trial.
+// rollouts looks for workloads whose new revision does not take over.
 func (e *examination) rollouts(ctx context.Context) (success string, err error) {
-	byWorkload := map[string][]cluster.Candidate{}
+	byWorkload := map[string][]cluster.Member{}
 	works := map[string]bool{} // by lock
-	for i, c := range e.candidates {
-		byWorkload[c.Workload] = append(byWorkload[c.Workload], c)
-		if c.IsActive(e.answers[i]) && c.Obstacle(e.answers[i]).Text == "" {
-			works[c.Lock] = true
+	for _, m := range e.members {
+		byWorkload[m.Workload] = append(byWorkload[m.Workload], m)
+		if m.IsActive() && m.Obstacle().Text == "" {
+			works[m.Lock] = true
 		}
 	}
 
 	for _, workload := range slices.Sorted(maps.Keys(byWorkload)) {
 		pods := byWorkload[workload]
-		if interrupted := idsOf(pods, cluster.Candidate.TrialInterrupted); len(interrupted) > 0 {
-			e.report(rolloutHangs, redischeck.Warning,
+		interrupted := idsOf(filter(pods, cluster.Member.TrialInterrupted))
+		if len(interrupted) > 0 && e.lasts(rolloutHangs, workload, true) {
+			e.report(rolloutHangs, diagnosis.Warning,
 				"repair the cause in their events TrialInterrupted, then delete these Pods",
 				"the rollout of %s waits, because the trial of %s was interrupted too often", workload, some(interrupted))
 		}
-		if slices.ContainsFunc(pods, cluster.Candidate.CommandFailed) {
+		if slices.ContainsFunc(pods, cluster.Member.CommandFailed) {
 			e.failedTrial(ctx, pods, works[pods[0].Lock])
 		}
+		e.brokenStandbys(ctx, pods)
 	}
 	return "", nil
 }
 
+// brokenStandbys names the standbys of a workload that hold up its rollout, or that an undo has left
+// behind. Their trial may never start, and a StatefulSet never replaces them by itself.
+func (e *examination) brokenStandbys(ctx context.Context, pods []cluster.Member) {
+	if all(pods, func(m cluster.Member) bool { return podview.Revision(m.Pod) == podview.Revision(pods[0].Pod) }) {
+		return
+	}
+	broken := filter(pods, func(m cluster.Member) bool {
+		otherCause := m.CommandFailed() || m.Paused() || m.Answer.LacksQuorum() || podview.Stranded(m.Pod)
+		return shouldTakeOver(m) && m.Obstacle().IsFault() && !otherCause && e.lasts(rolloutHangs, m.ID(), m.IsOverdue())
+	})
+	if len(broken) == 0 {
+		return
+	}
+
+	first := broken[0]
+	advice := whereToRead(first) + "; if the workload still has that revision, correct it"
+	if podview.SetKind(first.Pod) != "ReplicaSet" {
+		advice += "; then delete that Pod"
+	}
+	if newest, certain := e.NewestRevisions(ctx, cluster.CandidatesOf(pods)); certain && newest.IsOld(first.Candidate) {
+		advice = deleteOldPod(first)
+	}
+	e.report(rolloutHangs, diagnosis.Warning, advice, "the rollout of %s has a standby that cannot take over: %s",
+		first.Workload, describe(broken, obstacleOf))
+}
+
+func deleteOldPod(m cluster.Member) string {
+	return fmt.Sprintf("undo nothing, because the workload has left that revision: "+
+		"run kubectl delete pod --namespace %s %s", m.Namespace, m.Name)
+}
+
 // failedTrial gives advice for the Pods of one workload. works says whether a Pod of their lock works.
-func (e *examination) failedTrial(ctx context.Context, pods []cluster.Candidate, works bool) {
+func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, works bool) {
 	workload := pods[0].Workload
-	newest, certain := e.NewestRevisions(ctx, pods)
-	failed := idsOf(pods, func(c cluster.Candidate) bool { return c.CommandFailed() && !newest.IsOld(c) })
-	if len(failed) == 0 {
-		if !works {
-			e.report(rolloutHangs, redischeck.Warning, adviceAfterReplacement(pods, newest),
-				"no Pod of %s works yet, although another revision has replaced the failed one of %s",
-				workload, some(idsOf(pods, cluster.Candidate.CommandFailed)))
-		}
+	newest, certain := e.NewestRevisions(ctx, cluster.CandidatesOf(pods))
+	isOld := func(m cluster.Member) bool { return newest.IsOld(m.Candidate) }
+	allFailed := filter(pods, cluster.Member.CommandFailed)
+	failed := idsOf(slices.DeleteFunc(slices.Clone(allFailed), isOld))
+	switch left := filter(allFailed, shouldTakeOver); {
+	case len(failed) > 0:
+	case !works && e.lasts(rolloutHangs, workload, true):
+		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(pods, newest),
+			"no Pod of %s works yet, although another revision has replaced the failed one of %s",
+			workload, some(idsOf(allFailed)))
+	case works && len(left) > 0 && e.lasts(rolloutHangs, left[0].ID(), all(pods, cluster.Member.IsOverdue)):
+		e.report(rolloutHangs, diagnosis.Warning, deleteOldPod(left[0]),
+			"%s still has Pods of a failed revision: %s", workload, some(idsOf(left)))
+	}
+	if len(failed) == 0 || !e.lasts(rolloutHangs, workload, true) {
 		return
 	}
 
 	wayBack := podview.RollbackAdvice
-	isTrusted := func(c cluster.Candidate) bool { return c.DeletionTimestamp == nil && podview.Trusted(c.Pod) }
+	isTrusted := func(c cluster.Member) bool { return c.DeletionTimestamp == nil && podview.Trusted(c.Pod) }
 	if slices.ContainsFunc(pods, isTrusted) {
 		wayBack = "run kubectl rollout undo; " + podview.RestoreAdvice
 	}
@@ -63,29 +104,19 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Candidate,
 	if works { // the controller repeats a trial only beside a working Pod
 		advice = "unless the event announces a second trial, " + advice
 	}
-	e.report(rolloutHangs, redischeck.Warning, "read the event CommandFailed, and the app's log in that Pod; "+advice,
+	e.report(rolloutHangs, diagnosis.Warning, "read the event CommandFailed, and the app's log in that Pod; "+advice,
 		"the rollout of %s waits, because the command failed in the revision of %s", workload, some(failed))
 }
 
 // adviceAfterReplacement is for a failed Pod that has outlasted its revision. A plain undo would deploy
 // that revision again. The newest one is a rollback if its Pods have worked before.
-func adviceAfterReplacement(pods []cluster.Candidate, newest cluster.Revisions) string {
-	showsRollback := func(c cluster.Candidate) bool {
-		return !newest.IsOld(c) && c.Status.Phase == corev1.PodRunning && podview.Trusted(c.Pod)
+func adviceAfterReplacement(pods []cluster.Member, newest cluster.Revisions) string {
+	showsRollback := func(c cluster.Member) bool {
+		return !newest.IsOld(c.Candidate) && c.Status.Phase == corev1.PodRunning && podview.Trusted(c.Pod)
 	}
 	if slices.ContainsFunc(pods, showsRollback) {
 		return "undo nothing more; " + podview.RestoreAdvice
 	}
 	return "read the events and logs of the newest Pods; if their revision is broken too, correct it, or " +
 		podview.RollbackAdvice
-}
-
-// idsOf names the Pods for which keep is true.
-func idsOf(pods []cluster.Candidate, keep func(cluster.Candidate) bool) (ids []string) {
-	for _, c := range pods {
-		if keep(c) {
-			ids = append(ids, c.ID())
-		}
-	}
-	return ids
 }

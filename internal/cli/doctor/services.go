@@ -13,7 +13,7 @@ import (
 
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -40,8 +40,10 @@ func (e *examination) endpoints(ctx context.Context) (success string, err error)
 		}
 
 		c := b.cause()
-		e.report(cmp.Or(c.problem, serviceHasNoEndpoint), cmp.Or(c.verdict, redischeck.Warning), c.advice,
-			"the Service %s/%s has no endpoint: %s", s.Namespace, s.Name, c.text)
+		p, id := cmp.Or(c.problem, serviceHasNoEndpoint), s.Namespace+"/"+s.Name
+		if c.verdict == diagnosis.Fit || e.lasts(p, id, c.mistake || all(b.pods, cluster.Member.IsOverdue)) {
+			e.report(p, cmp.Or(c.verdict, diagnosis.Warning), c.advice, "the Service %s has no endpoint: %s", id, c.text)
+		}
 	}
 
 	if found == 0 {
@@ -55,10 +57,10 @@ type backends struct {
 	service   *corev1.Service
 	roleKey   string     // the role label in the selector, or empty
 	others    labels.Set // the rest of the selector
-	pods      []backend
+	pods      []cluster.Member
 	workloads []advice.Workload
-	holder    *cluster.Candidate // an active Pod of the same lock that the Service does not select
-	stray     bool               // no workload owns holder
+	holder    *cluster.Member // an active Pod of the same lock that the Service does not select
+	stray     bool            // no workload owns holder
 }
 
 // backendsOf returns the backends of a Service. ours reports whether the Service belongs to
@@ -77,9 +79,9 @@ func (e *examination) backendsOf(s *corev1.Service, injected []advice.Workload) 
 	}
 
 	selector := labels.SelectorFromValidatedSet(b.others)
-	for i, c := range e.candidates {
+	for _, c := range e.members {
 		if c.Namespace == s.Namespace && selector.Matches(labels.Set(c.Labels)) {
-			b.pods = append(b.pods, backend{c, e.answers[i]})
+			b.pods = append(b.pods, c)
 		}
 	}
 
@@ -94,14 +96,14 @@ func (e *examination) backendsOf(s *corev1.Service, injected []advice.Workload) 
 	}
 
 	b.holder = e.holderOutside(b.pods)
-	b.stray = b.holder != nil && slices.Contains(e.unowned, b.holder.Pod)
+	b.stray = b.holder != nil && slices.Contains(e.unowned, b.holder.UID)
 	return b, ours || b.roleKey != "" || len(b.pods)+len(b.workloads) > 0
 }
 
-func (e *examination) holderOutside(pods []backend) *cluster.Candidate {
-	for _, c := range e.candidates {
+func (e *examination) holderOutside(pods []cluster.Member) *cluster.Member {
+	for _, c := range e.members {
 		if len(pods) > 0 && c.Lock == pods[0].Lock && c.Label() == annotations.RoleActive &&
-			!slices.ContainsFunc(pods, func(p backend) bool { return p.ID() == c.ID() }) {
+			!slices.ContainsFunc(pods, func(p cluster.Member) bool { return p.ID() == c.ID() }) {
 			return &c
 		}
 	}
@@ -111,15 +113,16 @@ func (e *examination) holderOutside(pods []backend) *cluster.Candidate {
 // cause says why a Service has no ready endpoint.
 type cause struct {
 	text, advice string
-	problem      problem            // empty means serviceHasNoEndpoint
-	verdict      redischeck.Verdict // empty means a warning; redischeck.Fit means that the state is no problem
+	problem      problem           // empty means serviceHasNoEndpoint
+	verdict      diagnosis.Verdict // empty means a warning; diagnosis.Fit means that the state is no problem
+	mistake      bool              // the Service is wrong, so no Pod's start or hand-over will help
 }
 
 // cause follows the steps by which a Pod becomes an endpoint, and returns the first that fails.
 func (b backends) cause() cause {
 	role := b.service.Spec.Selector[b.roleKey]
-	selected := filter(b.pods, func(p backend) bool { return b.roleKey == "" || p.Labels[b.roleKey] == role })
-	ready := filter(selected, func(p backend) bool { return p.notReady() == "" })
+	selected := filter(b.pods, func(p cluster.Member) bool { return b.roleKey == "" || p.Labels[b.roleKey] == role })
+	ready := filter(selected, func(p cluster.Member) bool { return notReady(p) == "" })
 	if len(b.pods) == 0 {
 		return b.withoutPods()
 	}
@@ -130,18 +133,18 @@ func (b backends) cause() cause {
 		return b.despiteReady(ready[0])
 	case len(selected) == 0 && !selectsActiveRole:
 		return b.withoutRole(role)
-	case !slices.ContainsFunc(b.pods, backend.active) && (len(selected) == 0 || selected[0].gated()):
+	case !slices.ContainsFunc(b.pods, cluster.Member.IsActive) && (len(selected) == 0 || gated(selected[0])):
 		return b.withoutHolder()
 	case len(selected) == 0:
 		return cause{
-			text:   filter(b.pods, backend.active)[0].ID() + " is active, but its sidecar has not set the role label",
+			text:   filter(b.pods, cluster.Member.IsActive)[0].ID() + " is active, but its sidecar has not set the role label",
 			advice: wrongLabelAdvice,
 		}
 	}
 
-	activeFirst := slices.Concat(filter(selected, backend.active), filter(selected, backend.standby))
+	activeFirst := slices.Concat(filter(selected, cluster.Member.IsActive), filter(selected, cluster.Member.IsStandby))
 	return cause{
-		text:   "no selected Pod is Ready: " + describe(activeFirst, backend.notReady),
+		text:   "no selected Pod is Ready: " + describe(activeFirst, notReady),
 		advice: fmt.Sprintf("run kubectl describe pod -n %s %s", b.service.Namespace, activeFirst[0].Name),
 	}
 }
@@ -174,7 +177,7 @@ func (b backends) withoutRole(role string) cause {
 	}
 	return cause{
 		problem: serviceSelectsNoPod, text: fmt.Sprintf("no sidecar sets the label %s=%s", b.roleKey, role),
-		advice: fmt.Sprintf("select %s: %s", key, annotations.RoleActive),
+		advice: fmt.Sprintf("select %s: %s", key, annotations.RoleActive), mistake: true,
 	}
 }
 
@@ -192,32 +195,32 @@ func (b backends) withoutHolder() cause {
 			advice: "select only labels that all Pods of the workload have, or run podlease step-down " + first.Lock,
 		}
 	case b.holder != nil:
-		return cause{verdict: redischeck.Fit, text: "a Pod of another workload is active: " + b.holder.ID()}
-	case first.heldElsewhere(b.pods):
-		return cause{verdict: redischeck.Fit, text: "the holder is in another cluster or namespace: " + first.answer.Holder}
-	case slices.ContainsFunc(b.pods, func(p backend) bool { return p.IsSilent(p.answer) }):
+		return cause{verdict: diagnosis.Fit, text: "a Pod of another workload is active: " + b.holder.ID()}
+	case heldElsewhere(first, b.pods):
+		return cause{verdict: diagnosis.Fit, text: "the holder is in another cluster or namespace: " + first.Answer.Holder}
+	case slices.ContainsFunc(b.pods, cluster.Member.IsSilent):
 		return cause{
-			text:   "the holder is unknown, because not all sidecars reply: " + describe(b.pods, backend.notActive),
+			text:   "the holder is unknown, because not all sidecars reply: " + describe(b.pods, notActive),
 			advice: "let the API server and the sidecars reach each other, and run podlease status " + first.Lock,
 		}
 	}
 	return cause{
-		text:   "no Pod is active: " + describe(b.pods, backend.notActive),
+		text:   "no Pod is active: " + describe(b.pods, notActive),
 		advice: "run podlease status " + first.Lock + ", and fix what the reasons say",
 	}
 }
 
-func (b backends) despiteReady(p backend) cause {
+func (b backends) despiteReady(p cluster.Member) cause {
 	for _, port := range b.service.Spec.Ports {
-		if target := port.TargetPort; target.Type == intstr.String && !p.hasPort(target.StrVal, port.Protocol) {
+		if target := port.TargetPort; target.Type == intstr.String && !hasPort(p, target.StrVal, port.Protocol) {
 			return cause{
 				text:   fmt.Sprintf("%s has no %s port with the name %q", p.ID(), port.Protocol, target.StrVal),
-				advice: "correct the targetPort of the Service",
+				advice: "correct the targetPort of the Service", mistake: true,
 			}
 		}
 	}
 	return cause{
 		text:   p.ID() + " is selected and Ready, but Kubernetes has not updated the EndpointSlices",
-		advice: "run doctor again; if this lasts, check the Service's events and ipFamilies, and kube-controller-manager",
+		advice: "check the Service's events and ipFamilies, and kube-controller-manager",
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/admission/advice"
@@ -17,7 +19,7 @@ import (
 // shop is a Deployment with the Ready Pods a (active) and b, and a Service for the active Pod.
 type shop struct {
 	examination
-	a, b    *cluster.Candidate
+	a, b    *cluster.Member
 	service *corev1.Service
 }
 
@@ -26,18 +28,20 @@ func newShop() *shop {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
 		Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": "web", annotations.Role: "active"}},
 	}}
-	s.answers, s.workloads = make([]cluster.Answer, 2), make([]advice.Workload, 1)
+	s.workloads = make([]advice.Workload, 1)
 	for i, name := range []string{"a", "b"} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, Annotations: map[string]string{},
+			Namespace: "shop", Name: name, UID: types.UID(name), Annotations: map[string]string{},
 			Labels: map[string]string{"app": "web", annotations.Role: []string{"active", "standby"}[i]},
 		}}
 		pod.Status.PodIP, pod.Status.Conditions = "10.0.0.1", []corev1.PodCondition{{Type: "Ready", Status: "True"}}
 		pod.Spec.InitContainers = []corev1.Container{{Name: "podlease"}}
-		s.candidates = append(s.candidates,
-			cluster.Candidate{Pod: pod, Lock: "shop/web", Workload: "shop/web", Sidecar: &pod.Spec.InitContainers[0]})
+		s.members = append(s.members, cluster.Member{
+			Candidate: cluster.Candidate{Pod: pod, Lock: "shop/web", Workload: "shop/web", Sidecar: &pod.Spec.InitContainers[0]},
+		})
+		s.members[i].Answer.AsOf.Time = time.Now() // the role is ages old
 	}
-	s.a, s.b, s.answers[0].Active = &s.candidates[0], &s.candidates[1], true
+	s.a, s.b, s.members[0].Answer.Active = &s.members[0], &s.members[1], true
 	w := &s.workloads[0]
 	w.Kind, w.Namespace, w.Name, w.Replicas = "Deployment", "shop", "web", 2
 	w.Template.Labels = map[string]string{"app": "web", annotations.Inject: "true"}
@@ -45,12 +49,12 @@ func newShop() *shop {
 }
 
 func (s *shop) noneActive(reason string) {
-	s.a.Labels[annotations.Role], s.answers[0].Active = "standby", false
-	s.answers[0].Reason, s.answers[1].Reason = reason, reason
+	s.a.Labels[annotations.Role], s.members[0].Answer.Active = "standby", false
+	s.members[0].Answer.Reason, s.members[1].Answer.Reason = reason, reason
 }
 
 func (s *shop) unready(container corev1.ContainerStatus) {
-	for _, c := range s.candidates {
+	for _, c := range s.members {
 		c.Status.Conditions, c.Status.ContainerStatuses = nil, []corev1.ContainerStatus{container}
 	}
 }
@@ -64,21 +68,21 @@ var causes = map[string]func(s *shop){
 		s.service.Spec.Selector["app"] = "wbe"
 	},
 
-	"Deployment shop/web has 0 replicas": func(s *shop) { s.candidates, s.workloads[0].Replicas = nil, 0 },
-	"cannot create Pods: exceeded quota": func(s *shop) { s.candidates, s.workloads[0].Failure = nil, "exceeded quota" },
-	"shop/web has no Pod with a sidecar": func(s *shop) { s.candidates = nil },
+	"Deployment shop/web has 0 replicas": func(s *shop) { s.members, s.workloads[0].Replicas = nil, 0 },
+	"cannot create Pods: exceeded quota": func(s *shop) { s.members, s.workloads[0].Failure = nil, "exceeded quota" },
+	"shop/web has no Pod with a sidecar": func(s *shop) { s.members = nil },
 	"the label podlease.io/role=leader":  func(s *shop) { s.service.Spec.Selector[annotations.Role] = "leader" },
 	"select example.com/role: active": func(s *shop) {
 		delete(s.a.Labels, annotations.Role)
 		s.a.Sidecar.Args = []string{"--role-label=example.com/role"}
 	},
 	"it selects standbys, and no Pod is one": func(s *shop) {
-		s.candidates, s.service.Spec.Selector[annotations.Role] = s.candidates[:1], "standby"
+		s.members, s.service.Spec.Selector[annotations.Role] = s.members[:1], "standby"
 	},
 	"no Pod is active: shop/a (paused), shop/b (paused)": func(s *shop) { s.noneActive("paused") },
 	"not all sidecars reply: shop/a (from the annotation)": func(s *shop) {
 		s.noneActive("")
-		s.answers[0].Err, s.a.Annotations[annotations.Reason] = errors.New("forbidden"), "from the annotation"
+		s.members[0].Answer.Err, s.a.Annotations[annotations.Reason] = errors.New("forbidden"), "from the annotation"
 	},
 	"no Pod is active: shop/a (it is not scheduled: Insufficient cpu)": func(s *shop) {
 		s.noneActive("")
@@ -100,10 +104,10 @@ var causes = map[string]func(s *shop){
 	"fit: a Pod of another workload is active":      func(s *shop) { s.a.Labels["app"], s.a.Workload = "v1", "shop/v1" },
 	"fit: the holder is in another cluster or namespace: east/shop/a": func(s *shop) {
 		s.noneActive("held by east/shop/a")
-		s.a.Sidecar.Args, s.answers[0].Holder = []string{"--cluster-name=west"}, "east/shop/a"
+		s.a.Sidecar.Args, s.members[0].Answer.Holder = []string{"--cluster-name=west"}, "east/shop/a"
 	},
 	"shop/a (container app does not pass its": func(s *shop) { s.unready(corev1.ContainerStatus{Name: "app"}) },
-	"shop/a (container app waits: CrashLoopBackOff)": func(s *shop) {
+	"shop/a (container app waits with CrashLoopBackOff)": func(s *shop) {
 		waiting := &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
 		s.unready(corev1.ContainerStatus{Name: "app", State: corev1.ContainerState{Waiting: waiting}})
 	},
@@ -139,7 +143,7 @@ func TestServicesOfOtherWorkloadsAreIgnored(t *testing.T) {
 		"another namespace": func(s *shop) { s.service.Namespace = "other" },
 		"no selector":       func(s *shop) { s.service.Spec.Selector = nil },
 		"a workload without podlease": func(s *shop) {
-			s.candidates = nil
+			s.members = nil
 			delete(s.workloads[0].Template.Labels, annotations.Inject)
 		},
 	} {

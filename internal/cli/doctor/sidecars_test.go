@@ -26,12 +26,14 @@ func TestASilentMachineIsNotBlamedOnNetworkPolicies(t *testing.T) {
 			},
 		}
 		e := &examination{
-			candidates: []cluster.Candidate{{Pod: pod, Sidecar: &corev1.Container{}}},
-			answers:    []cluster.Answer{{Err: errors.New("no route to host")}},
+			members: []cluster.Member{{
+				Candidate: cluster.Candidate{Pod: pod, Sidecar: &corev1.Container{}},
+				Answer:    cluster.Answer{Err: errors.New("no route to host")},
+			}},
 			components: []*corev1.Pod{pod},
 		}
 		e.check(t.Context(), "sidecars", e.sidecars)
-		found := e.diagnosis.Set
+		found := e.result.checks
 		if len(found) != 1 || !strings.Contains(found[0].Found, "shop/a on two") ||
 			strings.Contains(found[0].Advice, "NetworkPolicies") != alive {
 			t.Errorf("Ready is %s: %+v, want the machine's name, and NetworkPolicies = %v", ready, found, alive)
@@ -63,7 +65,7 @@ func TestDoctorAndStatusNameAFailingInitContainer(t *testing.T) {
 		return corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code}}
 	}
 	runs := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
-	const crashes, blamesSidecar = "init container verify has exited with code 2", "the sidecar does not run"
+	const crashes, notStarted = "init container verify has exited with code 2", "has not started"
 
 	for name, tc := range map[string]struct {
 		verify        status
@@ -76,16 +78,17 @@ func TestDoctorAndStatusNameAFailingInitContainer(t *testing.T) {
 		},
 		"another try":      {verify: status{State: runs, LastTerminationState: exited(2)}, want: crashes},
 		"a native sidecar": {verify: status{State: exited(2)}, native: true, want: crashes},
+		"an endless wait":  {verify: status{State: runs}, want: "init container verify holds up the start"},
 		"a new Pod":        {verify: status{State: exited(2)}, young: true, want: crashes},
 		"a missing image":  {verify: status{State: waits("ErrImagePull")}, want: "verify waits with ErrImagePull"},
-		"a missing volume": {verify: status{State: waits("PodInitializing")}, want: blamesSidecar},
-		"a late success":   {verify: status{State: exited(0), LastTerminationState: exited(2)}, want: blamesSidecar},
+		"a missing volume": {verify: status{State: waits("PodInitializing")}, want: notStarted},
+		"a late success":   {verify: status{State: exited(0), LastTerminationState: exited(2)}, want: notStarted},
 		"a native sidecar that has recovered": {
-			verify: status{State: runs, Started: new(true), LastTerminationState: exited(2)}, native: true, want: blamesSidecar,
+			verify: status{State: runs, Started: new(true), LastTerminationState: exited(2)}, native: true, want: notStarted,
 		},
 	} {
 		s := newShop()
-		s.candidates = s.candidates[1:]
+		s.members = s.members[1:]
 		s.b.Spec.InitContainers = []corev1.Container{{Name: "verify"}, {Name: "podlease"}}
 		if tc.native {
 			s.b.Spec.InitContainers[0].RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
@@ -96,18 +99,18 @@ func TestDoctorAndStatusNameAFailingInitContainer(t *testing.T) {
 		tc.verify.Name = "verify"
 		s.b.Status.Phase = corev1.PodPending
 		s.b.Status.InitContainerStatuses = []status{tc.verify, {Name: "podlease", State: waits("PodInitializing")}}
-		s.answers = new(cluster.Cluster).Ask(t.Context(), s.candidates) // it asks no sidecar that does not run
+		s.members = new(cluster.Cluster).Ask(t.Context(), cluster.CandidatesOf(s.members)) // it asks no sidecar that does not run
 
-		role := cluster.Locks(s.candidates, s.answers)[0].Candidates[0]
+		role := cluster.Locks(s.members)[0].Candidates[0]
 		if !strings.Contains(role.Problem, tc.want) || role.Reason != "" {
 			t.Errorf("%s: status has %+v, want only %q", name, role, tc.want)
 		}
 
 		got := linesOf(&s.examination, s.sidecars)
-		if len(s.diagnosis.Set) != 1 || strings.Contains(got, tc.want) == tc.young {
+		if len(s.result.checks) != 1 || strings.Contains(got, tc.want) == tc.young {
 			t.Errorf("%s: doctor says %q, want one line, with %q unless the Pod is new", name, got, tc.want)
 		}
-		if want := tc.want != blamesSidecar && !tc.young; strings.Contains(got, "--namespace shop b -c verify") != want {
+		if want := (tc.want == crashes || tc.verify.State.Waiting != nil && tc.want != notStarted) && !tc.young; strings.Contains(got, "--namespace shop b -c verify") != want {
 			t.Errorf("%s: doctor says %q, want the container's log: %v", name, got, want)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -19,7 +19,7 @@ import (
 // change the exit code, because users keep such Pods on purpose.
 func (e *examination) strays(ctx context.Context) (success string, err error) {
 	groups := map[string][]*corev1.Pod{}
-	for _, c := range e.candidates {
+	for _, c := range e.members {
 		if c.DeletionTimestamp == nil {
 			group := c.Lock + " in namespace " + c.Namespace
 			groups[group] = append(groups[group], c.Pod)
@@ -29,14 +29,14 @@ func (e *examination) strays(ctx context.Context) (success string, err error) {
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
 		strays, failure := e.straysAmong(ctx, groups[group])
 		err = cmp.Or(err, failure)
-		e.unowned = append(e.unowned, strays...)
 
 		var names []string
 		for _, pod := range strays {
 			names = append(names, pod.Name)
+			e.unowned = append(e.unowned, pod.UID)
 		}
 		if len(names) > 0 {
-			e.report(strayPods, redischeck.Fit,
+			e.report(strayPods, diagnosis.Fit,
 				"when you no longer need these Pods, delete them, or their ReplicaSet if they have one",
 				"lock %s has Pods that no workload owns: %s. No rollout updates them, and they become active if no "+
 					"other Pod can", group, some(names))

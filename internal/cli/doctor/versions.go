@@ -14,7 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/build"
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -38,16 +38,19 @@ func (r Running) String() string {
 // those that it has found.
 func Versions(ctx context.Context, k *cluster.Cluster) ([]Running, error) {
 	e := &examination{Cluster: k}
-	if err := e.findCandidates(ctx); err != nil {
+	candidates, err := e.findCandidates(ctx)
+	if err != nil {
 		return nil, err
 	}
-	_, err := e.findComponents(ctx)
-	return e.running(ctx), err
+	_, err = e.findComponents(ctx)
+	return e.running(ctx, candidates), err
 }
 
 // versions compares the versions of the controller, the sidecars and this program.
 func (e *examination) versions(ctx context.Context) (success string, err error) {
-	all := e.running(ctx)
+	// The first Pod of each version is asked for its commit, and a silent one would cost another time limit.
+	unanswered := filter(e.members, func(m cluster.Member) bool { return !m.Answered() })
+	all := e.running(ctx, cluster.CandidatesOf(slices.Concat(filter(e.members, cluster.Member.Answered), unanswered)))
 	if version := knownVersion(e.version); version != "" {
 		all = append(all, Running{Program: "this program", Version: version, Count: 1, Commit: build.Commit()})
 	}
@@ -56,7 +59,7 @@ func (e *examination) versions(ctx context.Context) (success string, err error) 
 		found = append(found, r.String())
 	}
 	if slices.ContainsFunc(all, func(r Running) bool { return r.Version != all[0].Version }) {
-		e.report(versionsDiffer, redischeck.Warning,
+		e.report(versionsDiffer, diagnosis.Warning,
 			"restart the workloads with older sidecars (kubectl rollout restart), and use the controller's version of podlease",
 			"the versions differ: %s", strings.Join(found, ", "))
 	}
@@ -64,7 +67,7 @@ func (e *examination) versions(ctx context.Context) (success string, err error) 
 }
 
 // running counts the Pods of each version. It asks one running Pod of each version for its commit.
-func (e *examination) running(ctx context.Context) []Running {
+func (e *examination) running(ctx context.Context, candidates []cluster.Candidate) []Running {
 	ctx, cancel := context.WithTimeout(ctx, metricsTimeout)
 	defer cancel()
 
@@ -85,7 +88,7 @@ func (e *examination) running(ctx context.Context) []Running {
 			add("controller", tagOf(c.Image), p, portOf(p, metricsPort), "podlease_controller_build_info")
 		}
 	}
-	for _, c := range e.candidates {
+	for _, c := range candidates {
 		status, _ := podview.ReadStatus(c.Annotations)
 		add("sidecar", status.Version, c.Pod, c.Port(), "podlease_build_info")
 	}

@@ -21,7 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
-	"github.com/podlease/podlease/internal/cli/redischeck"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -43,9 +43,9 @@ const (
 func (e *examination) webhook(ctx context.Context) (success string, err error) {
 	hook, err := e.configuration(ctx)
 	if apierrors.IsNotFound(err) {
-		verdict := redischeck.Unfit
+		verdict := diagnosis.Unfit
 		if len(e.components) == 0 { // the sidecars may come from hand-written manifests
-			verdict = redischeck.Warning
+			verdict = diagnosis.Warning
 		}
 		e.report(webhookMissing, verdict, "install the chart, unless all your manifests contain the sidecar",
 			"the MutatingWebhookConfiguration podlease does not exist, so new Pods get no sidecar")
@@ -83,13 +83,16 @@ func (e *examination) hasEndpoint(ctx context.Context, hook *admissionregistrati
 	if ready, err := e.HasReadyEndpoint(ctx, service.Namespace, service.Name, serviceHasPorts); ready || err != nil {
 		return ready, err
 	}
+	if !e.lasts(webhookWithoutEndpoints, service.Namespace+"/"+service.Name, true) {
+		return false, nil
+	}
 	const controllers = " --selector app.kubernetes.io/component=controller --namespace "
 	advice := "check why no controller is Ready: kubectl describe pods" + controllers + service.Namespace
 	if !slices.ContainsFunc(e.components, isController) {
 		advice = "no Pod of the controller exists: run kubectl scale deployment --replicas 2" +
 			controllers + service.Namespace
 	}
-	e.report(webhookWithoutEndpoints, redischeck.Unfit, advice,
+	e.report(webhookWithoutEndpoints, diagnosis.Unfit, advice,
 		"the Service %s/%s of the webhook has no ready endpoint, so new Pods with podlease do not start",
 		service.Namespace, service.Name)
 	return false, nil
@@ -106,14 +109,16 @@ func (e *examination) call(ctx context.Context) error {
 		"configuration fits the webhook's certificate; the controller's log has more"
 	switch {
 	case apierrors.IsInternalError(err):
-		e.report(webhookCallFailed, redischeck.Unfit, advice,
-			"the API server cannot call the webhook, so new Pods with podlease do not start: %v", err)
+		if e.lasts(webhookCallFailed, "the controller", true) { // the call may have reached one that was ending
+			e.report(webhookCallFailed, diagnosis.Unfit, advice,
+				"the API server cannot call the webhook, so new Pods with podlease do not start: %v", err)
+		}
 	case err != nil:
 		return fmt.Errorf("create a Pod in a dry run: %w", err)
 	case !slices.ContainsFunc(made.Spec.InitContainers, func(c corev1.Container) bool {
 		return c.Name == podview.ContainerName
 	}):
-		e.report(webhookCallFailed, redischeck.Unfit, advice,
+		e.report(webhookCallFailed, diagnosis.Unfit, advice,
 			"a new Pod in namespace %s gets no sidecar: the API server does not call the webhook, or ignores its failure",
 			pod.Namespace)
 	}
@@ -122,7 +127,7 @@ func (e *examination) call(ctx context.Context) error {
 
 // trialNamespace returns a namespace for which the webhook should work.
 func (e *examination) trialNamespace() (namespace, quorum string) {
-	for _, c := range e.candidates {
+	for _, c := range e.members {
 		if status, ok := podview.ReadStatus(c.Annotations); ok {
 			return c.Namespace, status.Quorum
 		}
@@ -206,11 +211,11 @@ func later(a, b time.Time) time.Time {
 }
 
 func (e *examination) expiry(name string, at time.Time) {
-	verdict := redischeck.Warning
+	verdict := diagnosis.Warning
 	found := "expires on"
 	switch left := time.Until(at); {
 	case left <= 0:
-		verdict = redischeck.Unfit
+		verdict = diagnosis.Unfit
 		found = "expired on"
 	case left > expiryWarning:
 		return

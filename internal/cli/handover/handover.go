@@ -19,7 +19,7 @@ const cleanupTimeout = 5 * time.Second
 
 // Cluster reaches the Pods. *cluster.Cluster implements it.
 type Cluster interface {
-	Ask(ctx context.Context, candidates []cluster.Candidate) []cluster.Answer
+	Ask(ctx context.Context, candidates []cluster.Candidate) []cluster.Member
 	Annotate(ctx context.Context, candidate cluster.Candidate, key, value string) error
 }
 
@@ -46,16 +46,16 @@ func (r Request) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all, err := r.poll(ctx, r.ask(ctx, candidates), wait{timeout: r.Timeout, done: func(all pods) bool {
+	all, err := r.poll(ctx, r.Cluster.Ask(ctx, candidates), wait{timeout: r.Timeout, done: func(all pods) bool {
 		wanted := r.successors(all)
 		// A successor that has just stepped down will soon contend again, so do not refuse yet.
-		return r.Force || len(wanted.filter(pod.canTakeOver)) > 0 || len(wanted.filter(pod.restsAfterStepDown)) == 0
+		return r.Force || len(wanted.filter(canTakeOver)) > 0 || len(wanted.filter(restsAfterStepDown)) == 0
 	}})
 	if err != nil {
 		return err
 	}
 
-	holders := all.filter(pod.active)
+	holders := all.filter(pod.IsActive)
 	if len(holders) == 1 && len(holders.named(r.To)) == 1 {
 		r.Printf("pod %v is already active", holders)
 		return nil
@@ -64,7 +64,7 @@ func (r Request) Run(ctx context.Context) error {
 		return err
 	}
 
-	if standbys := all.filter(pod.standby); r.To != "" {
+	if standbys := all.filter(pod.IsStandby); r.To != "" {
 		defer r.endPreference(ctx, standbys)
 		if err := r.prefer(ctx, standbys); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (r Request) Run(ctx context.Context) error {
 		if err := r.Cluster.Annotate(ctx, p.Candidate, annotations.StepDown, newValue()); err != nil {
 			return err
 		}
-		r.Printf("asked pod %s to step down, standbys: %d", p.ID(), len(all.filter(pod.canTakeOver)))
+		r.Printf("asked pod %s to step down, standbys: %d", p.ID(), len(all.filter(canTakeOver)))
 	}
 
 	if r.Timeout == 0 {
@@ -92,22 +92,22 @@ func (r Request) successors(all pods) pods {
 	if r.To != "" {
 		return all.named(r.To)
 	}
-	return all.filter(pod.standby)
+	return all.filter(pod.IsStandby)
 }
 
 // refusal returns an error if a step-down could not move the role, and would only interrupt the
 // holder.
 func (r Request) refusal(lock string, all pods) error {
-	holders := all.filter(pod.active)
+	holders := all.filter(pod.IsActive)
 	wanted := r.successors(all)
 	switch {
 	case r.To != "" && len(wanted) != 1:
 		return &settings.Error{Flag: "to", Text: fmt.Sprintf("--to %q is not allowed: want one of %v", r.To, all)}
-	case len(holders) == 0 && len(all.filter(func(p pod) bool { return p.IsSilent(p.answer) })) > 0:
+	case len(holders) == 0 && len(all.filter(pod.IsSilent)) > 0:
 		return fmt.Errorf("the holder of lock %q is unknown, because not all sidecars reply: run podlease status", lock)
 	case len(holders) == 0:
-		return fmt.Errorf("no Pod is active for lock %q, standbys: %d", lock, len(all.filter(pod.canTakeOver)))
-	case r.Force, len(wanted.filter(pod.canTakeOver)) > 0, r.To == "" && (all.hasNoStandby() || holders[0].MayShareLock()):
+		return fmt.Errorf("no Pod is active for lock %q, standbys: %d", lock, len(all.filter(canTakeOver)))
+	case r.Force, len(wanted.filter(canTakeOver)) > 0, r.To == "" && (all.hasNoStandby() || holders[0].MayShareLock()):
 		return nil
 	case r.To != "":
 		return fmt.Errorf("pod %v stays active, because the Pod of --to cannot take over (%s): "+
@@ -146,19 +146,19 @@ func (r Request) endPreference(ctx context.Context, standbys pods) {
 // await waits for the next holder, and reports it.
 func (r Request) await(ctx context.Context, before pods) error {
 	const newTerm = "the role cannot move, because the lock has no other Pod: pod %v begins a new term after a pause"
-	former := before.filter(pod.active)
+	former := before.filter(pod.IsActive)
 	if before.hasNoStandby() && !former[0].MayShareLock() {
 		r.Printf(newTerm, former)
 		return nil
 	}
 
 	all, err := r.poll(ctx, before, wait{
-		timeout: r.Timeout + former[0].gracePeriodIfNoAnswer(),
+		timeout: r.Timeout + gracePeriodIfNoAnswer(former[0]),
 		done: func(all pods) bool {
 			result, _ := all.outcomeAfter(former)
 			return result == moved || result == returned || (result == holderUnknown && r.To == "")
 		},
-		lacksOrder: pod.active,
+		lacksOrder: pod.IsActive,
 	})
 	if err != nil {
 		return fmt.Errorf("wait for the next holder: %w", err)
@@ -174,7 +174,7 @@ func (r Request) await(ctx context.Context, before pods) error {
 		r.Printf(newTerm, former)
 	case result == returned:
 		return fmt.Errorf("the role has returned to pod %v (%s): "+
-			"run podlease history, and check the standbys' logs and priorities", former, all.filter(pod.standby).reasons())
+			"run podlease history, and check the standbys' logs and priorities", former, all.filter(pod.IsStandby).reasons())
 	case result == holderUnknown:
 		r.Printf("pod %v has stepped down, and the next holder may run in another cluster or namespace: "+
 			"to see it, you need to reach the sidecars through pods/proxy", former)

@@ -30,10 +30,10 @@ func (r Request) WatchOthers(ctx context.Context, paused []cluster.Candidate) (w
 	all, err := r.poll(ctx, nil, wait{timeout: timeout, done: func(all pods) bool {
 		holder := all.otherHolder()
 		if holder == "" {
-			return !shared || len(all.filter(pod.answered)) == 0
+			return !shared || len(all.filter(pod.Answered)) == 0
 		}
 		// A holder from this namespace may be a deleted Pod whose lease has not expired yet.
-		return !slices.ContainsFunc(all, func(p pod) bool { return path.Dir(p.answer.Identity) == path.Dir(holder) })
+		return !slices.ContainsFunc(all, func(p pod) bool { return path.Dir(p.Answer.Identity) == path.Dir(holder) })
 	}})
 	if err != nil {
 		return false, fmt.Errorf(unknown, paused[0].Lock, err)
@@ -43,13 +43,13 @@ func (r Request) WatchOthers(ctx context.Context, paused []cluster.Candidate) (w
 		return true, fmt.Errorf("the Pods are paused, but %s holds lock %q outside the Pods that this command sees: "+
 			"run podlease pause in its cluster or namespace too", holder, paused[0].Lock)
 	}
-	return len(all.filter(pod.answered)) > 0, nil
+	return len(all.filter(pod.Answered)) > 0, nil
 }
 
 // otherHolder returns a holder that a sidecar names, and that is none of the Pods.
 func (ps pods) otherHolder() string {
 	for _, p := range ps {
-		if holder := p.answer.Holder; holder != "" && !ps.includeIdentity(holder) {
+		if holder := p.Answer.Holder; holder != "" && !ps.includeIdentity(holder) {
 			return holder
 		}
 	}

@@ -17,7 +17,7 @@ func (w *world) holderAfter(d time.Duration, holder string) {
 	at := time.Now().Add(d)
 	w.meanwhile = func() {
 		if time.Now().After(at) {
-			w.a.answer.Holder, w.b.answer.Holder, w.c.answer.Holder = holder, holder, holder
+			w.a.Answer.Holder, w.b.Answer.Holder, w.c.Answer.Holder = holder, holder, holder
 		}
 	}
 }
@@ -38,14 +38,14 @@ func TestAPauseNamesAHolderThatItDoesNotReach(t *testing.T) {
 			func(w *world) { share(w); w.holderAfter(time.Second, "") }, takeOverTime, "true <nil>",
 		},
 		"a program outside Kubernetes is the holder": {
-			func(w *world) { w.b.answer.Holder = "host-7" }, 0, "host-7 holds lock",
+			func(w *world) { w.b.Answer.Holder = "host-7" }, 0, "host-7 holds lock",
 		},
 		"the lease of a deleted Pod expires": {
-			func(w *world) { w.b.answer.Holder = "shop/deleted"; w.holderAfter(5*time.Second, "") },
+			func(w *world) { w.b.Answer.Holder = "shop/deleted"; w.holderAfter(5*time.Second, "") },
 			5500 * time.Millisecond, "true <nil>",
 		},
 		"the first list fails": {
-			func(w *world) { w.failLists(pollInterval); w.b.answer.Holder = "host-7" }, pollInterval, "host-7 holds lock",
+			func(w *world) { w.failLists(pollInterval); w.b.Answer.Holder = "host-7" }, pollInterval, "host-7 holds lock",
 		},
 		"no sidecar answers": {func(w *world) { share(w); w.withoutAnswers() }, 0, "false <nil>"},
 	} {

@@ -23,9 +23,9 @@ func confirmedPod(name string) *pod {
 	p := newPod(name, election.StatePaused)
 	p.Annotations[annotations.Paused] = annotations.True
 	p.Spec.TerminationGracePeriodSeconds = new(int64(300))
-	p.answer.Term = ""
-	p.answer.Holder = ""
-	p.answer.Pause = sidecarclient.PauseConfirmed
+	p.Answer.Term = ""
+	p.Answer.Holder = ""
+	p.Answer.Pause = sidecarclient.PauseConfirmed
 	return p
 }
 
@@ -56,7 +56,7 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 	forbidden := cluster.Answer{Err: apierrors.NewForbidden(corev1.Resource("pods/proxy"), "a", errors.New("no"))}
 	running := corev1.ContainerStatus{Name: "app", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
 	withoutSidecar := func(w *world) {
-		w.a.answer = cluster.Answer{Err: errors.New("the sidecar does not run")}
+		w.a.Answer = cluster.Answer{Err: errors.New("the sidecar does not run")}
 		w.a.Status.Phase = corev1.PodPending
 		w.a.Status.InitContainerStatuses = []corev1.ContainerStatus{
 			{Name: "podlease", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{}}},
@@ -69,14 +69,14 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 	}{
 		"all Pods confirm": {func(*world) {}, atOnce, confirmed},
 		"the state paused is not enough": {
-			func(w *world) { w.a.answer.Pause = sidecarclient.PausePending }, timeout, "(pod shop/a: its sidecar does not know",
+			func(w *world) { w.a.Answer.Pause = sidecarclient.PausePending }, timeout, "(pod shop/a: its sidecar does not know",
 		},
 		"a standby without the pause could take over": {
-			func(w *world) { w.b.answer.Pause = ""; become(w.b, election.StateNoQuorum) },
+			func(w *world) { w.b.Answer.Pause = ""; become(w.b, election.StateNoQuorum) },
 			timeout, "(pod shop/b: the pause has not reached",
 		},
 		"a deleted Pod has its grace period": {func(w *world) {
-			w.a.answer.Pause = ""
+			w.a.Answer.Pause = ""
 			become(w.a, election.StateActive)
 			w.a.DeletionTimestamp = &metav1.Time{Time: time.Now().Add(grace)}
 			w.after(4*time.Minute, func() { w.a = confirmedPod("d") })
@@ -90,7 +90,7 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 		}, atOnce + pollInterval, confirmed},
 		"another user resumes": {func(w *world) { clear(w.a.Annotations) }, timeout, "(pod shop/a: its annotation"},
 		"a Pod of the same name was deleted by force": {
-			func(w *world) { w.a.answer.Holder = "shop/a" }, timeout, "(pod shop/a: an earlier Pod",
+			func(w *world) { w.a.Answer.Holder = "shop/a" }, timeout, "(pod shop/a: an earlier Pod",
 		},
 		"a Pod has never started": {withoutSidecar, atOnce, confirmed},
 		"a sidecar has crashed beside its app": {
@@ -98,12 +98,12 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 			timeout, "(pod shop/a: the sidecar does not run)",
 		},
 		"a sidecar is cut off": {
-			func(w *world) { w.a.answer = cluster.Answer{Err: errors.New("no reply")} },
+			func(w *world) { w.a.Answer = cluster.Answer{Err: errors.New("no reply")} },
 			timeout, "(pod shop/a: its sidecar does not answer",
 		},
 		"the API server fails while an app finishes": {func(w *world) {
-			w.a.answer.Pause = sidecarclient.PausePending
-			w.a.answer.FinishForMs = 1000
+			w.a.Answer.Pause = sidecarclient.PausePending
+			w.a.Answer.FinishForMs = 1000
 			failsAt := time.Now().Add(atOnce)
 			w.Find = func(context.Context) ([]cluster.Candidate, error) {
 				if time.Now().After(failsAt) {
@@ -116,15 +116,15 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 		"all lists fail":       {func(w *world) { w.failLists(time.Hour) }, timeout, "may still work: refused"},
 
 		"without pods/proxy, the grace period begins with the label": {func(w *world) {
-			w.a.answer = forbidden
+			w.a.Answer = forbidden
 			become(w.a, election.StateActive)
 			w.after(atOnce+time.Second, func() { become(w.a, election.StatePaused) })
 		}, grace + time.Second, assumed},
 		"without pods/proxy, the label stays active": {
-			func(w *world) { w.a.answer = forbidden; become(w.a, election.StateActive) }, timeout, "(pod shop/a: its role label",
+			func(w *world) { w.a.Answer = forbidden; become(w.a, election.StateActive) }, timeout, "(pod shop/a: its role label",
 		},
 		"without pods/proxy, a machine is silent": {func(w *world) {
-			w.a.answer = forbidden
+			w.a.Answer = forbidden
 			w.a.Status.ContainerStatuses = []corev1.ContainerStatus{running}
 			w.a.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
 		}, timeout, "(pod shop/a: its machine is silent)"},
@@ -156,7 +156,7 @@ func TestAPauseWaitsForEachPod(t *testing.T) {
 			})
 		}, grace + time.Minute, "(pod shop/a: its machine is silent)"},
 		"sidecars that have answered are not behind a firewall": {func(w *world) {
-			w.a.answer.Pause = sidecarclient.PausePending
+			w.a.Answer.Pause = sidecarclient.PausePending
 			w.after(atOnce+time.Second, w.withoutAnswers)
 		}, timeout, "(pod shop/a: its sidecar does not answer"},
 		"a late answer shows that there is no firewall": {func(w *world) {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -39,9 +38,9 @@ func (r Request) poll(ctx context.Context, all pods, w wait) (pods, error) {
 	announced := false
 	nudged := time.Now()
 	for end := time.Now().Add(w.timeout); (failure != nil || !w.done(all)) && time.Now().Before(end); {
-		finishing := all.filter(pod.isFinishingWork)
+		finishing := all.filter(isFinishingWork)
 		if len(finishing) > 0 && !announced {
-			left := time.Duration(finishing[0].answer.FinishForMs) * time.Millisecond
+			left := time.Duration(finishing[0].Answer.FinishForMs) * time.Millisecond
 			r.Printf("the app of pod %v is finishing its work, for at most %v", finishing, left.Round(time.Second))
 			announced = true
 		}
@@ -81,15 +80,7 @@ func (r Request) read(ctx context.Context) (pods, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.ask(ctx, candidates), nil
-}
-
-func (r Request) ask(ctx context.Context, candidates []cluster.Candidate) pods {
-	all := make(pods, len(candidates))
-	for i, answer := range r.Cluster.Ask(ctx, candidates) {
-		all[i] = pod{candidates[i], answer}
-	}
-	return all
+	return r.Cluster.Ask(ctx, candidates), nil
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -25,17 +25,17 @@ func (r Request) GiveHeadStart(ctx context.Context, candidates []cluster.Candida
 	defer cancel()
 	isNew := func(p pod) bool { return !newest.IsOld(p.Candidate) }
 	failed := func(p pod) bool { return p.CommandFailed() }
-	_, _ = r.poll(ctx, r.ask(ctx, candidates), wait{
+	_, _ = r.poll(ctx, r.Cluster.Ask(ctx, candidates), wait{
 		timeout: headStart,
 		done: func(all pods) bool {
-			if slices.ContainsFunc(all, pod.active) || slices.ContainsFunc(all.filter(isNew), failed) {
+			if slices.ContainsFunc(all, pod.IsActive) || slices.ContainsFunc(all.filter(isNew), failed) {
 				return true
 			}
-			for _, p := range all.filter(isNew).filter(pod.hasPauseAnnotation) { // also those that start meanwhile
+			for _, p := range all.filter(isNew).filter(hasPauseAnnotation) { // also those that start meanwhile
 				_ = r.Cluster.Annotate(ctx, p.Candidate, pauses.ReasonsOf(p.Annotations).OwnKey(), annotations.False)
 			}
 			return false
 		},
-		lacksOrder: func(p pod) bool { return isNew(p) && (!p.answered() || p.answer.InState(election.StatePaused)) },
+		lacksOrder: func(p pod) bool { return isNew(p) && (!p.Answered() || p.Answer.InState(election.StatePaused)) },
 	})
 }

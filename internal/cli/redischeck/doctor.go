@@ -11,53 +11,19 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/base/redact"
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/pkg/redlock"
 	"github.com/podlease/podlease/pkg/redlock/redisnode"
 )
 
-// Verdict is the result of a check.
-type Verdict string
-
-// These are the verdicts, from good to bad. The table prints Fit as "ok", and Unfit as "error".
-const (
-	Fit     Verdict = "fit"
-	Warning Verdict = "warning"
-	Unfit   Verdict = "unfit"
-)
-
-// NotChecked is the verdict of a check that the user has no right to run. It is neither good nor
-// bad.
-const NotChecked Verdict = "not checked"
-
-// worse returns the worse of two verdicts. NotChecked and the empty verdict of a new Diagnosis count
-// as Fit.
-func worse(a, b Verdict) Verdict {
-	order := []Verdict{Fit, Warning, Unfit}
-	return order[max(0, slices.Index(order, a), slices.Index(order, b))]
-}
-
 // QuarantineCheck is the name that programs see for the check of a node's quarantine.
 const QuarantineCheck = "mature"
 
-// Check is one check with its result.
-type Check struct {
-	Name    string  `json:"name"`
-	Verdict Verdict `json:"verdict"`
-	// Found describes the result, and Advice what to change.
-	Found  string `json:"found"`
-	Advice string `json:"advice,omitempty"`
-	// Docs is the address of the section that explains the problem.
-	Docs string `json:"docs,omitempty"`
-}
+// health has the checks of one node, and the facts for the checks of all nodes.
+type health struct {
+	diagnosis.Node
 
-// Health has the checks of one node.
-type Health struct {
-	Node    string  `json:"node"`
-	Verdict Verdict `json:"verdict"`
-	Checks  []Check `json:"checks"`
-
-	reachable bool
 	forbidden bool // the user may not send doctor's first request, so the other checks have not run
 	balanced  bool // the address leads to several servers
 	runID     string
@@ -65,20 +31,9 @@ type Health struct {
 	timed     bool
 }
 
-// Reachable reports whether the node has answered a candidate's first request.
-func (h *Health) Reachable() bool { return h.reachable }
-
-func (h *Health) add(name string, v Verdict, found, advice string) {
-	h.Checks = append(h.Checks, Check{Name: name, Verdict: v, Found: redact.Reply(found), Advice: advice})
-	h.Verdict = worse(h.Verdict, v)
-}
-
-// Diagnosis has the checks of all nodes.
-type Diagnosis struct {
-	Verdict Verdict  `json:"verdict"`
-	Nodes   []Health `json:"nodes"`
-	// Set are the checks of the nodes together.
-	Set []Check `json:"set"`
+func (h *health) add(name string, v diagnosis.Verdict, found, advice string) {
+	h.Checks = append(h.Checks, diagnosis.Check{Name: name, Verdict: v, Found: redact.Reply(found), Advice: advice})
+	h.Verdict = diagnosis.Worse(h.Verdict, v)
 }
 
 // LeaseSettings are the settings of the candidates that use the nodes.
@@ -100,19 +55,20 @@ const (
 
 // Diagnose checks all nodes. To check the permissions, it acquires and releases a lock with a
 // random name on each node.
-func (n *Nodes) Diagnose(ctx context.Context, names Names, lease LeaseSettings) Diagnosis {
-	d := Diagnosis{Verdict: Fit, Nodes: make([]Health, len(n.nodes))}
+func (n *Nodes) Diagnose(ctx context.Context, names Names, lease LeaseSettings) diagnosis.Report {
+	d := nodeSet{nodes: make([]health, len(n.nodes))}
 	n.each(func(i int, node *redisnode.Node) {
 		e := examination{node: node, cfg: n.configs[i], lease: lease, keys: names.keys("podlease-doctor/" + rand.Text())}
-		e.health = Health{Node: node.Name(), Verdict: Fit}
+		e.health = health{Node: diagnosis.Node{Node: node.Name(), Verdict: diagnosis.Fit}}
 		e.run(ctx)
-		d.Nodes[i] = e.health
+		d.nodes[i] = e.health
 	})
 	d.checkSet(lease)
-	for _, h := range d.Nodes {
-		d.Verdict = worse(d.Verdict, h.Verdict)
+	for _, h := range d.nodes {
+		d.Nodes = append(d.Nodes, h.Node)
+		d.Verdict = diagnosis.Worse(d.Verdict, h.Verdict)
 	}
-	return d
+	return d.Report
 }
 
 // examination checks one node.
@@ -121,29 +77,29 @@ type examination struct {
 	cfg    redisnode.Config
 	lease  LeaseSettings
 	keys   redlock.Keys
-	health Health
+	health health
 }
 
 func (e *examination) run(ctx context.Context) {
 	first, err := e.probe(ctx) // includes the time for connecting
 	if node, ok := errors.AsType[*redlock.NodeError](err); ok && node.Kind == redlock.KindPermission {
-		e.health.reachable = true
+		e.health.Reachable = true
 		e.health.forbidden = true
-		e.health.add("rights", Unfit, fmt.Sprintf("the user cannot read the key %s: %v", e.keys.Lock, node.Err),
+		e.health.add("rights", diagnosis.Unfit, fmt.Sprintf("the user cannot read the key %s: %v", e.keys.Lock, node.Err),
 			"for the user of one namespace, add --key-prefix "+naming.KeyPrefix+"NAMESPACE/; otherwise "+permissionAdvice)
 		return
 	}
 	if err != nil {
-		e.health.add("reachable", Unfit, err.Error(), advice(err))
+		e.health.add("reachable", diagnosis.Unfit, err.Error(), advice(err))
 		return
 	}
 
-	e.health.reachable = true
+	e.health.Reachable = true
 	e.health.runID = first.ServerID
 	base := e.latency(ctx, first)
 
 	if servers := countServers(e.runIDs(ctx)); servers > 1 {
-		e.health.add("independent", Unfit,
+		e.health.add("independent", diagnosis.Unfit,
 			fmt.Sprintf("the address leads to %d servers, so each of them can grant the lease to another candidate", servers),
 			"list each server with its own address, and not a load balancer or a Service of several Pods")
 		e.health.balanced = true
@@ -152,7 +108,7 @@ func (e *examination) run(ctx context.Context) {
 
 	if info, err := e.readInfo(ctx); err != nil {
 		e.eligibility("")
-		e.health.add("version", Warning, fmt.Sprintf("unknown: %v", err), "allow the user to run INFO (+info)")
+		e.health.add("version", diagnosis.Warning, fmt.Sprintf("unknown: %v", err), "allow the user to run INFO (+info)")
 	} else {
 		e.eligibility(cmp.Or(info.Item("Replication", "connected_slaves"), "0"))
 		e.version(info)
@@ -184,7 +140,7 @@ func (e *examination) latency(ctx context.Context, first reply) (fastest reply) 
 	for range latencySamples {
 		r, err := e.probe(ctx)
 		if err != nil {
-			e.health.add("reachable", Warning, "does not answer every request: "+err.Error(), advice(err))
+			e.health.add("reachable", diagnosis.Warning, "does not answer every request: "+err.Error(), advice(err))
 			return fastest
 		}
 		took = append(took, r.took())
@@ -197,12 +153,12 @@ func (e *examination) latency(ctx context.Context, first reply) (fastest reply) 
 	found := fmt.Sprintf("median round trip %v, longest %v",
 		middle.Round(time.Microsecond), worst.Round(time.Microsecond))
 	if worst > e.lease.NodeTimeout/2 {
-		e.health.add("reachable", Warning, found, fmt.Sprintf(
+		e.health.add("reachable", diagnosis.Warning, found, fmt.Sprintf(
 			"the longest is more than half of the node timeout %v: use a nearer Redis node or a longer TTL",
 			e.lease.NodeTimeout))
 		return fastest
 	}
-	e.health.add("reachable", Fit, found, "")
+	e.health.add("reachable", diagnosis.Fit, found, "")
 	return fastest
 }
 
@@ -215,38 +171,38 @@ func median(d []time.Duration) time.Duration {
 func (e *examination) eligibility(replicas string) {
 	switch reason, known := e.node.Fitness(); {
 	case reason != "":
-		e.health.add("independent", Unfit, reason, "use independent servers that keep every key while they run: "+
+		e.health.add("independent", diagnosis.Unfit, reason, "use independent servers that keep every key while they run: "+
 			"no replicas, no Redis Cluster, maxmemory-policy noeviction")
 	case !known:
-		e.health.add("independent", Warning, "the user may not run INFO, so the role of the server is unknown",
+		e.health.add("independent", diagnosis.Warning, "the user may not run INFO, so the role of the server is unknown",
 			"allow the user to run INFO (+info)")
 	case replicas == "":
-		e.health.add("independent", Warning, "the server has not said whether it has replicas", "run doctor again")
+		e.health.add("independent", diagnosis.Warning, "the server has not said whether it has replicas", "run doctor again")
 	case replicas != "0":
-		e.health.add("independent", Warning, "is a primary with replicas: "+replicas,
+		e.health.add("independent", diagnosis.Warning, "is a primary with replicas: "+replicas,
 			"remove the replicas, or make sure that nothing promotes them: a promoted replica may lack votes")
 	default:
-		e.health.add("independent", Fit, "an independent server that evicts no keys", "")
+		e.health.add("independent", diagnosis.Fit, "an independent server that evicts no keys", "")
 	}
 }
 
 func (e *examination) quarantine(first reply) {
 	switch up, left := first.Uptime, first.quarantineLeft(e.lease.Quarantine); {
 	case e.lease.Quarantine == 0:
-		e.health.add(QuarantineCheck, Warning, "the quarantine is off",
+		e.health.add(QuarantineCheck, diagnosis.Warning, "the quarantine is off",
 			"turn it on: otherwise a Redis node that restarts without its keys can grant a lock that "+
 				"another candidate still holds")
 	case up < 0:
-		e.health.add(QuarantineCheck, Warning, "the user may not run INFO, so the uptime is unknown",
+		e.health.add(QuarantineCheck, diagnosis.Warning, "the user may not run INFO, so the uptime is unknown",
 			"allow the user to run INFO (+info): otherwise the Redis node grants a new lease only on a "+
 				"connection that is older "+
 				"than the quarantine")
 	case left > 0:
-		e.health.add(QuarantineCheck, Warning,
+		e.health.add(QuarantineCheck, diagnosis.Warning,
 			fmt.Sprintf("up for %v, less than the quarantine of %v", up, e.lease.Quarantine),
 			fmt.Sprintf("wait: the Redis node grants new leases in %v", left))
 	default:
-		e.health.add(QuarantineCheck, Fit, fmt.Sprintf("up for %v", up), "")
+		e.health.add(QuarantineCheck, diagnosis.Fit, fmt.Sprintf("up for %v", up), "")
 	}
 }
 
@@ -271,17 +227,17 @@ func (e *examination) permissions(ctx context.Context) {
 
 	subscribed := receives(ctx, notices, redlock.Notice{Subscribed: true})
 	if err := e.tryLock(ctx); err != nil {
-		e.health.add("rights", Unfit, fmt.Sprintf("the user cannot acquire and release a lock: %v", err),
+		e.health.add("rights", diagnosis.Unfit, fmt.Sprintf("the user cannot acquire and release a lock: %v", err),
 			permissionAdviceFor(err))
 		return
 	}
 
 	if !subscribed || !receives(ctx, notices, redlock.Notice{Message: testNotice}) {
-		e.health.add("rights", Warning,
+		e.health.add("rights", diagnosis.Warning,
 			"release notices do not arrive, so a hand-over takes as long as a fail-over", permissionAdvice)
 		return
 	}
-	e.health.add("rights", Fit, "the user can acquire, renew and release a lock, and release notices arrive", "")
+	e.health.add("rights", diagnosis.Fit, "the user can acquire, renew and release a lock, and release notices arrive", "")
 }
 
 // testNotice is the release notice of the lock that tryLock releases.
@@ -334,7 +290,7 @@ const permissionAdvice = "give the user the permissions of the ACL in docs/redis
 // runs.
 func (e *examination) clock(ctx context.Context, first reply) {
 	if first.Time == 0 {
-		e.health.add("clock", Warning, "the user may not run TIME, so the clock cannot be checked",
+		e.health.add("clock", diagnosis.Warning, "the user may not run TIME, so the clock cannot be checked",
 			"allow the user to run TIME (+time)")
 		return
 	}
@@ -347,7 +303,7 @@ func (e *examination) clock(ctx context.Context, first reply) {
 	}
 	second, err := e.probe(ctx)
 	if err != nil {
-		e.health.add("clock", Warning, err.Error(), advice(err))
+		e.health.add("clock", diagnosis.Warning, err.Error(), advice(err))
 		return
 	}
 
@@ -365,121 +321,12 @@ func (e *examination) clock(ctx context.Context, first reply) {
 		e.health.offset.Round(time.Millisecond), 100*rate, 100*tolerance)
 	switch off := max(rate, -rate); {
 	case off-tolerance > maxClockRate:
-		e.health.add("clock", Unfit, found, "a lease tolerates 0.5 %: check the server's time synchronisation, "+
+		e.health.add("clock", diagnosis.Unfit, found, "a lease tolerates 0.5 %: check the server's time synchronisation, "+
 			"which must slew the clock and not step it")
 	case e.health.offset.Abs() > offsetWarning:
-		e.health.add("clock", Warning, found,
+		e.health.add("clock", diagnosis.Warning, found,
 			"synchronise the clocks: after a loss of data, fencing tokens grow only if the clocks agree")
 	default:
-		e.health.add("clock", Fit, found, "")
-	}
-}
-
-// checkSet runs the checks that need all nodes.
-func (d *Diagnosis) checkSet(lease LeaseSettings) {
-	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.forbidden }) {
-		d.check("number", NotChecked, "the user lacks the rights for the checks",
-			"fix the errors above, and run doctor again")
-		return
-	}
-	if slices.ContainsFunc(d.Nodes, func(h Health) bool { return h.balanced }) { // the counts would be wrong
-		d.check("number", Unfit, "an address leads to several servers, so two candidates can be active",
-			"fix the errors above, and run doctor again")
-		return
-	}
-	d.number()
-	d.duplicates()
-	d.clocks(lease)
-}
-
-// number checks how many nodes can still fail.
-func (d *Diagnosis) number() {
-	size := len(d.Nodes)
-	needed := redlock.Quorum(size)
-	verdict := Fit
-	advice := ""
-	found := fmt.Sprintf("%d Redis nodes, of which %d may fail", size, size-needed)
-	switch {
-	case size == 1:
-		verdict = Warning
-		found = "one Redis node: while it is down, no candidate is active"
-		advice = "use three Redis nodes, which tolerate one failure"
-	case size%2 == 0:
-		verdict = Warning
-		found = fmt.Sprintf("%s, as with %d", found, size-1)
-		advice = fmt.Sprintf("use %d or %d Redis nodes: an even number tolerates no more failures than one node fewer",
-			size-1, size+1)
-	}
-
-	failed := 0
-	for _, h := range d.Nodes {
-		if h.Verdict == Unfit {
-			failed++
-		}
-	}
-	if failed > 0 {
-		verdict = Warning
-		found = fmt.Sprintf("%s; down or ineligible now: %d", found, failed)
-		advice = fmt.Sprintf("fix the errors above: until then, %d more may fail", size-needed-failed)
-	}
-	if size-failed < needed {
-		verdict = Unfit
-		advice = fmt.Sprintf("fix the errors above: no candidate is active with fewer than %d working Redis nodes", needed)
-	}
-
-	d.check("number", verdict, found, advice)
-}
-
-func (d *Diagnosis) check(name string, v Verdict, found, advice string) {
-	d.Add(Check{Name: name, Verdict: v, Found: found, Advice: advice})
-}
-
-// Add adds a check that concerns all nodes.
-func (d *Diagnosis) Add(c Check) {
-	d.Set = append(d.Set, c)
-	d.Verdict = worse(d.Verdict, c.Verdict)
-}
-
-func (d *Diagnosis) duplicates() {
-	seen := map[string]string{}
-	for _, h := range d.Nodes {
-		if other, twice := seen[h.runID]; twice {
-			d.check("distinct", Unfit, fmt.Sprintf("%s and %s are the same server", other, h.Node),
-				"list each server once: it has only one vote")
-			return
-		}
-		if h.runID != "" {
-			seen[h.runID] = h.Node
-		}
-	}
-	if size := len(d.Nodes); len(seen) < size && size > 1 {
-		d.check("distinct", Warning,
-			fmt.Sprintf("%d of %d servers answered: the others may be the same servers", len(seen), size),
-			"run doctor again when all servers answer")
-		return
-	}
-	d.check("distinct", Fit, fmt.Sprintf("different servers: %d", len(seen)), "")
-}
-
-func (d *Diagnosis) clocks(lease LeaseSettings) {
-	var offsets []time.Duration
-	for _, h := range d.Nodes {
-		if h.timed {
-			offsets = append(offsets, h.offset)
-		}
-	}
-	if len(offsets) < 2 {
-		return
-	}
-	spread := slices.Max(offsets) - slices.Min(offsets)
-	found := fmt.Sprintf("the Redis nodes' clocks are within %v", spread.Round(time.Millisecond))
-	switch {
-	case lease.Quarantine > 0 && spread > lease.Quarantine:
-		d.check("clocks", Unfit, found,
-			"synchronise the clocks: the difference exceeds the quarantine, so after a loss of data fencing tokens may not grow")
-	case spread > offsetWarning:
-		d.check("clocks", Warning, found, "synchronise the clocks")
-	default:
-		d.check("clocks", Fit, found, "")
+		e.health.add("clock", diagnosis.Fit, found, "")
 	}
 }

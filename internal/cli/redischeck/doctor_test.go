@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 )
 
 // failures are numbers of working and failed nodes, with parts of the want.
@@ -60,12 +62,12 @@ var failures = map[string]struct {
 func TestDiagnosisCountsTheNodesThatMayStillFail(t *testing.T) {
 	for name, tc := range failures {
 		t.Run(name, func(t *testing.T) {
-			var d Diagnosis
+			var d nodeSet
 			for i := range tc.up {
-				d.Nodes = append(d.Nodes, Health{Node: fmt.Sprint("up-", i), Verdict: Fit, runID: fmt.Sprint(i)})
+				d.nodes = append(d.nodes, health{Node: diagnosis.Node{Node: fmt.Sprint("up-", i)}, runID: fmt.Sprint(i)})
 			}
-			for i := range tc.down {
-				d.Nodes = append(d.Nodes, Health{Node: fmt.Sprint("down-", i), Verdict: Unfit})
+			for range tc.down {
+				d.nodes = append(d.nodes, health{Node: diagnosis.Node{Verdict: diagnosis.Unfit}})
 			}
 			d.checkSet(LeaseSettings{})
 			got := ""

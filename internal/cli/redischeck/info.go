@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/podlease/podlease/internal/cli/diagnosis"
 )
 
 // oldestMajor is the oldest major version of Redis that the tests use.
@@ -32,11 +34,11 @@ func (e *examination) version(info *redis.InfoCmd) {
 	}
 	major, _, _ := strings.Cut(version, ".")
 	if n, err := strconv.Atoi(major); err != nil || n < oldestMajor {
-		e.health.add("version", Warning, kind+" "+version,
+		e.health.add("version", diagnosis.Warning, kind+" "+version,
 			fmt.Sprintf("use version %d or later: podlease is not tested with older ones", oldestMajor))
 		return
 	}
-	e.health.add("version", Fit, kind+" "+version, "")
+	e.health.add("version", diagnosis.Fit, kind+" "+version, "")
 }
 
 // persistence reports whether the node keeps its data. The node is eligible in either case, because
@@ -46,5 +48,5 @@ func (e *examination) persistence(info *redis.InfoCmd) {
 	if info.Item("Persistence", "aof_enabled") == "1" {
 		found = "an append-only file"
 	}
-	e.health.add("persistence", Fit, found+"; the quarantine protects locks if a restart loses keys", "")
+	e.health.add("persistence", diagnosis.Fit, found+"; the quarantine protects locks if a restart loses keys", "")
 }

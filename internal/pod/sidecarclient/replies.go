@@ -65,6 +65,10 @@ type Document struct {
 	Term string `json:"term"`
 	// Since is when the current role began.
 	Since Time `json:"since"`
+	// StateSince is when the current state began.
+	StateSince Time `json:"stateSince,omitzero"`
+	// NoHolderSince is since when Holder is empty.
+	NoHolderSince Time `json:"noHolderSince,omitzero"`
 	// ValidForMs is for how many milliseconds after AsOf the candidate stays active even if no
 	// renewal succeeds; 0 unless active.
 	ValidForMs int64 `json:"validForMs"`

@@ -45,6 +45,7 @@ func NewDocument(l election.Leadership) sidecarclient.Document {
 	d := sidecarclient.Document{
 		Lock: l.Lock, Identity: l.Identity, RunID: l.RunID, Role: string(election.Standby), Holder: l.Holder, Term: l.Term,
 		Since: sidecarclient.Time{Time: l.Since}, AsOf: sidecarclient.Time{Time: l.AsOf},
+		StateSince: sidecarclient.Time{Time: l.StateSince}, NoHolderSince: sidecarclient.Time{Time: l.NoHolderSince},
 		Draining: l.Draining, State: string(l.State), Reason: l.Reason, Quorum: sidecarclient.VoteCount(l.Quorum),
 		Retired: l.Retired, HeldForMs: l.HeldFor.Milliseconds(), FinishForMs: l.Ending.FinishFor.Milliseconds(),
 		GracePeriodMs: l.Ending.Grace.Milliseconds(), Deletion: sidecarclient.Deletions()[l.Ending.Deletion],

@@ -265,22 +265,28 @@ var _ = Describe("podlease doctor", func() {
 		})
 	}, SpecTimeout(timeout))
 
-	It("does not call an installation fit while its sidecars start", func(ctx SpecContext) {
-		ns := newNamespace(ctx, "starting")
-		pod{ns, "web", "web-a", "", nil, func(p *corev1.Pod) {
-			p.Status.InitContainerStatuses = []corev1.ContainerStatus{{
-				Name: "podlease", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "PodInitializing"}},
-			}}
-		}}.create(ctx)
-		d := diagnose(podlease(ctx, "doctor", "-o=json"))
-		Expect(d.of("sidecars").Verdict).To(Equal("not checked"))
-		Expect(d.of("roles")).To(BeZero())
+	It("notes a Pod that is ending, and leaves out one that has gone by the second look", func(ctx SpecContext) {
+		ns := newNamespace(ctx, "ending")
+		allow(ctx, ns, "default", rbacv1.PolicyRule{
+			APIGroups: []string{""}, Resources: []string{"pods/status"}, Verbs: []string{"patch"},
+		})
+		pod{ns, "web", "web-a", "standby", nil, func(p *corev1.Pod) { p.Spec.NodeName = "one" }}.create(ctx)
+		Expect(admin.CoreV1().Pods(ns).Delete(ctx, "web-a", metav1.DeleteOptions{})).To(Succeed())
+		active := answersAs("active", "")
+		pod{ns, "web", "web-b", "active", active, nil}.create(ctx)
+		d := diagnose(podlease(ctx, "doctor", "-n", ns, "-o=json"))
+		Expect(d.of("sidecars")).To(And(HaveField("Verdict", "fit"), HaveField("Found", HaveSuffix("under way: ending/web-a"))))
+		Expect(active.looks.Load()).To(BeEquivalentTo(1))
 
-		By("a second Pod, whose sidecar answers")
-		pod{ns, "web", "web-b", "active", answersAs("active", ""), nil}.create(ctx)
-		d = diagnose(podlease(ctx, "doctor", "-o=json"))
-		Expect(d.of("sidecars").Verdict).To(Equal("not checked"))
-		Expect(d.of("sidecars").Found).To(ContainSubstring("still starting in " + ns + "/web-a:"))
+		By("a Pod whose sidecar has exited, and whose kubelet reports that late")
+		pod{ns, "web", "web-c", "standby", nil, nil}.create(ctx)
+		go func() {
+			defer GinkgoRecover()
+			Eventually(ctx, active.looks.Load).Should(BeEquivalentTo(2))
+			Expect(admin.CoreV1().Pods(ns).Delete(ctx, "web-c", metav1.DeleteOptions{})).To(Succeed())
+		}()
+		Expect(podlease(ctx, "doctor", "-n", ns).stdout).NotTo(ContainSubstring("web-c"))
+		Expect(active.looks.Load()).To(BeEquivalentTo(3))
 	}, SpecTimeout(timeout))
 
 	It("reports checks without rights as not checked", func(ctx SpecContext) {

@@ -34,11 +34,13 @@ type sidecar struct {
 	history *sidecarclient.History // the same
 	// first replaces the Document in one reply.
 	first atomic.Pointer[sidecarclient.Document]
+	looks atomic.Int32 // counts the requests for the Document
 }
 
 func (s *sidecar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.RequestURI() { // a real sidecar refuses parameters that it does not know
 	case "/v1/leadership":
+		s.looks.Add(1)
 		_ = json.NewEncoder(w).Encode(cmp.Or(s.first.Swap(nil), &s.Document))
 	case "/v1/history":
 		if s.history == nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -97,35 +96,20 @@ var _ = Describe("podlease doctor, with the chart's Redis Pods,", func() {
 		Entry("unless TLS is off", []int32{6379}, `^$`, SpecTimeout(timeout)),
 	)
 
-	DescribeTable("counts them", func(ctx SpecContext, pods, replicas int, nextRevision, want string) {
-		ns := newNamespace(ctx, fmt.Sprintf("count-%d-%d-%s", pods, replicas, nextRevision))
+	DescribeTable("counts them", func(ctx SpecContext, pods int, want string) {
+		ns := newNamespace(ctx, fmt.Sprint("count-", pods))
 		installQuorum(ctx, ns)
 		createRedisPods(ctx, ns, 6379)
 		for n := pods; n < 3; n++ {
 			Expect(admin.CoreV1().Pods(ns).Delete(ctx, fmt.Sprint("redis-", n), metav1.DeleteOptions{})).To(Succeed())
 		}
-		if replicas > 0 {
-			sets := admin.AppsV1().StatefulSets(ns)
-			template := ordersTemplate()
-			template.Annotations = nil
-			set, err := sets.Create(ctx, &appsv1.StatefulSet{
-				ObjectMeta: metav1.ObjectMeta{Name: "redis"},
-				Spec:       appsv1.StatefulSetSpec{Replicas: new(int32(replicas)), Selector: ordersSelector, Template: template},
-			}, metav1.CreateOptions{})
-			Expect(err).NotTo(HaveOccurred())
-			set.Status = appsv1.StatefulSetStatus{CurrentRevision: "a", UpdateRevision: nextRevision}
-			Expect(sets.UpdateStatus(ctx, set, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
-		}
 
 		found := diagnose(podlease(ctx, "doctor", "-o=json")).of("redis-node-down")
 		Expect(found.Verdict + found.Advice + found.Found).To(MatchRegexp(want))
 	},
-		Entry("and accepts three", 3, 3, "a", `^$`, SpecTimeout(timeout)),
-		Entry("and warns if all are gone", 0, 0, "a", `^warning.*installed chart.*lacks 3 of its 3 Redis Pods`,
-			SpecTimeout(timeout)),
-		Entry("and warns if one is not created", 2, 3, "a", `^warning.*: redis-2$`, SpecTimeout(timeout)),
-		Entry("and accepts that an update replaces one", 2, 3, "b", `^$`, SpecTimeout(timeout)),
-		Entry("and warns if an update is scaled down", 2, 2, "b", `^warning.*: redis-2$`, SpecTimeout(timeout)),
+		Entry("and accepts three", 3, `^$`, SpecTimeout(timeout)),
+		Entry("and warns if all are gone", 0, `^warning.*installed chart.*lacks 3 of its 3 Redis Pods`, SpecTimeout(timeout)),
+		Entry("and warns if one is not created", 2, `^warning.*: redis-2$`, SpecTimeout(timeout)),
 	)
 
 	It("notes a zone with the majority, and keeps its exit code", func(ctx SpecContext) {

@@ -42,7 +42,7 @@ var (
 
 func TestTool(t *testing.T) {
 	controlplane.Need(t)
-	suite.Run(t, "Tool in a cluster", 2)
+	suite.Run(t, "Tool in a cluster", 3)
 }
 
 var _ = BeforeSuite(func(ctx SpecContext) {
