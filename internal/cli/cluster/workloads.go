@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/version"
 
 	"github.com/podlease/podlease/internal/admission/advice"
@@ -47,19 +48,31 @@ func isOmitted(job *batchv1.Job) bool {
 	return rests || metav1.GetControllerOf(job) != nil
 }
 
-// HasReadyEndpoint reports whether a Service sends connections to a Pod. If the Service has ports,
-// an endpoint without any port does not count.
-func (c *Cluster) HasReadyEndpoint(ctx context.Context, namespace, service string, hasPorts bool) (bool, error) {
-	all, err := listKind[*discoveryv1.EndpointSlice](ctx, c, EndpointSlices, namespace,
-		discoveryv1.LabelServiceName+"="+service)
+// Endpoints has the EndpointSlices of Services.
+type Endpoints map[types.NamespacedName][]*discoveryv1.EndpointSlice
+
+// Endpoints lists those of a namespace, or of all namespaces if it is empty.
+func (c *Cluster) Endpoints(ctx context.Context, namespace string) (Endpoints, error) {
+	all, err := listKind[*discoveryv1.EndpointSlice](ctx, c, EndpointSlices, namespace, "")
+	found := Endpoints{}
 	for _, s := range all {
-		for _, e := range s.Endpoints {
-			if (e.Conditions.Ready == nil || *e.Conditions.Ready) && (!hasPorts || len(s.Ports) > 0) {
-				return true, nil
+		service := types.NamespacedName{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
+		found[service] = append(found[service], s)
+	}
+	return found, err
+}
+
+// HasReady reports whether a Service sends connections to a Pod. If the Service has ports, an
+// endpoint without any port does not count.
+func (e Endpoints) HasReady(namespace, service string, hasPorts bool) bool {
+	for _, s := range e[types.NamespacedName{Namespace: namespace, Name: service}] {
+		for _, endpoint := range s.Endpoints {
+			if ready := endpoint.Conditions.Ready; (ready == nil || *ready) && (!hasPorts || len(s.Ports) > 0) {
+				return true
 			}
 		}
 	}
-	return false, err
+	return false
 }
 
 // Minor returns the minor version of Kubernetes, or 0 if it is unknown.

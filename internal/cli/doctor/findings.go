@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
@@ -18,10 +20,11 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 		facts = advice.ClusterOf(e.Surroundings(ctx, e.namespace, e.skip))
 	}
 	facts.Minor = e.Minor(ctx)
-	facts.Services = e.services
 	facts.Workloads = e.workloads
 	facts.Installed = e.installed.settings()
 
+	services := groupBy(e.services, (*corev1.Service).GetNamespace)
+	members := groupBy(e.members, func(m cluster.Member) string { return m.Namespace })
 	reported := map[string][]advice.Finding{} // by namespace
 	for _, w := range e.workloads {
 		// A template with a mode has declined the sidecar, so moving the annotation would not help.
@@ -31,14 +34,15 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 				"%s has podlease.io/mode or podlease.io/inject itself, and no Pod with the sidecar", w.ID())
 			continue
 		}
-		reported[w.Namespace] = append(reported[w.Namespace], e.review(w, facts)...)
+		facts.Services = services[w.Namespace]
+		reported[w.Namespace] = append(reported[w.Namespace], e.review(w, members[w.Namespace], facts)...)
 	}
 
 	for i, c := range e.members {
 		if i > 0 && e.members[i-1].Lock == c.Lock {
 			continue
 		}
-		facts.RoleLabel = c.RoleLabel()
+		facts.RoleLabel, facts.Services = c.RoleLabel(), services[c.Namespace]
 		for _, f := range advice.CheckPod(c.Pod, facts) {
 			if !slices.Contains(reported[c.Namespace], f) {
 				e.addFinding("Pod "+c.ID(), f, false)
@@ -49,10 +53,10 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 }
 
 // review reports the findings of a workload, and returns them.
-func (e *examination) review(w advice.Workload, facts advice.Cluster) []advice.Finding {
+func (e *examination) review(w advice.Workload, members []cluster.Member, facts advice.Cluster) []advice.Finding {
 	facts.RoleLabel = e.roleLabels[len(e.roleLabels)-1]
 	var pods []cluster.Member
-	for _, c := range e.members {
+	for _, c := range members {
 		if w.Owns(c.Workload) {
 			facts.RoleLabel = c.RoleLabel()
 			pods = append(pods, c)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
@@ -215,6 +216,19 @@ func (e *examination) report(p problem, verdict diagnosis.Verdict, advice, forma
 	e.add(diagnosis.Check{
 		Name: string(p), Verdict: verdict, Found: fmt.Sprintf(format, args...), Advice: advice, Docs: p.docs(),
 	})
+}
+
+// requestsAtOnce bounds the requests of a check that needs one for each namespace or account.
+const requestsAtOnce = 16
+
+// forEach calls request with the numbers below n, and returns the first error.
+func forEach(ctx context.Context, n int, request func(ctx context.Context, i int) error) error {
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(requestsAtOnce)
+	for i := range n {
+		requests.Go(func() error { return request(ctx, i) })
+	}
+	return requests.Wait()
 }
 
 // maxNamed is how many objects a message names.

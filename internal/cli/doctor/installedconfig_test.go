@@ -53,7 +53,7 @@ func TestARefusalDependsOnTheInstalledSettings(t *testing.T) {
 		w.Failure = c.failure
 		e := &examination{roleLabels: []string{annotations.Role}}
 		err := e.installed.parse(c.config)
-		e.review(w, advice.Cluster{Installed: e.installed.settings()})
+		e.review(w, nil, advice.Cluster{Installed: e.installed.settings()})
 		if err != nil || warns(e) != c.warns {
 			t.Errorf("%s: %+v, want a warning: %v; error %v", name, e.result.checks, c.warns, err)
 		}

@@ -31,3 +31,12 @@ func describe(members []cluster.Member, reason func(cluster.Member) string) stri
 	}
 	return some(texts)
 }
+
+// groupBy keeps the order within each group.
+func groupBy[T any](items []T, key func(T) string) map[string][]T {
+	groups := map[string][]T{}
+	for _, item := range items {
+		groups[key(item)] = append(groups[key(item)], item)
+	}
+	return groups
+}

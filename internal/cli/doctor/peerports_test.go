@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
@@ -57,7 +56,7 @@ func TestClosedPeerPort(t *testing.T) {
 		},
 	} {
 		team := map[string]string{"team": "a"}
-		n := network{namespaces: map[string]labels.Set{"shop": team, "eu": team}}
+		n := network{labels: team}
 		for _, text := range c.policies {
 			policy := &networkingv1.NetworkPolicy{}
 			if err := yaml.UnmarshalStrict([]byte(text), &policy.Spec); err != nil {
@@ -70,7 +69,8 @@ func TestClosedPeerPort(t *testing.T) {
 		if c.shared {
 			pods = append(pods, forwardingPod("eu"))
 		}
-		if got, _, _ := strings.Cut(n.closedPeerPort(pods), " "); got != c.want {
+		networks := map[string]network{"shop": n, "eu": {labels: team}}
+		if got, _, _ := strings.Cut(closedPeerPort(networks, pods), " "); got != c.want {
 			t.Errorf("%s: closed direction %q, want %q", name, got, c.want)
 		}
 	}

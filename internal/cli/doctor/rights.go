@@ -61,16 +61,24 @@ func (e *examination) rights(ctx context.Context) (success string, err error) {
 		}
 	}
 
-	for _, g := range wanted {
+	allowed := make([]bool, len(wanted))
+	err = forEach(ctx, len(wanted), func(ctx context.Context, i int) (err error) {
+		g := wanted[i]
 		right := g.role.right
 		if g.role.name == sidecarRole.name {
 			right.Name = newest[g].Name
 		}
-		allowed, err := e.mayDo(ctx, g.namespace, g.account, right)
-		if err != nil {
-			return "", fmt.Errorf("rights of ServiceAccount %s/%s: %w", g.namespace, g.account, err)
+		if allowed[i], err = e.mayDo(ctx, g.namespace, g.account, right); err != nil {
+			return fmt.Errorf("rights of ServiceAccount %s/%s: %w", g.namespace, g.account, err)
 		}
-		if !allowed && e.lasts(rightsMissing, g.namespace+"/"+newest[g].Name, true) {
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+
+	for i, g := range wanted {
+		if !allowed[i] && e.lasts(rightsMissing, g.namespace+"/"+newest[g].Name, true) {
 			e.report(rightsMissing, diagnosis.Warning, fmt.Sprintf("check the controller and the Pod's events; "+
 				"only with rbac.manage=false, run kubectl create rolebinding %[1]s --clusterrole %[1]s "+
 				"--namespace %[2]s --serviceaccount %[2]s:%[3]s",

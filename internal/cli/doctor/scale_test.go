@@ -39,7 +39,7 @@ func besideOthers(n int) *examination {
 func TestAReviewAllocatesNothingForTheServicesOfOtherNamespaces(t *testing.T) {
 	allocations := func(others int) float64 {
 		e := besideOthers(others)
-		return testing.AllocsPerRun(1, func() { e.review(e.workloads[0], advice.Cluster{Services: e.services}) })
+		return testing.AllocsPerRun(1, func() { e.review(e.workloads[0], nil, advice.Cluster{Services: e.services}) })
 	}
 	const others = 1000
 	if more := allocations(others) - allocations(0); more >= others/2 {
@@ -55,7 +55,7 @@ func BenchmarkOtherWorkloads(b *testing.B) {
 			for b.Loop() {
 				e.check(context.Background(), "services", e.endpoints)
 				for _, w := range e.workloads {
-					e.review(w, advice.Cluster{Services: e.services})
+					e.review(w, nil, advice.Cluster{Services: e.services})
 				}
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -19,18 +20,21 @@ import (
 
 // endpoints names the cause for each Service of an injected workload that has no ready endpoint.
 func (e *examination) endpoints(ctx context.Context) (success string, err error) {
-	// Filter once. Otherwise, doctor would compare each Service of the cluster with each workload.
 	injected := slices.DeleteFunc(slices.Clone(e.workloads), func(w advice.Workload) bool { return !w.WantsSidecar() })
+	workloads := groupBy(injected, func(w advice.Workload) string { return w.Namespace })
+	members := groupBy(e.members, func(m cluster.Member) string { return m.Namespace })
+	list := sync.OnceValues(func() (cluster.Endpoints, error) { return e.Endpoints(ctx, e.namespace) })
 
 	found := 0
 	for _, s := range e.services {
-		b, ours := e.backendsOf(s, injected)
+		b, ours := e.backendsOf(s, members[s.Namespace], workloads[s.Namespace])
 		if !ours {
 			continue
 		}
 		found++
 
-		ready, failure := e.HasReadyEndpoint(ctx, s.Namespace, s.Name, len(s.Spec.Ports) > 0)
+		endpoints, failure := list()
+		ready := endpoints.HasReady(s.Namespace, s.Name, len(s.Spec.Ports) > 0)
 		err = cmp.Or(err, failure)
 		// A Service that selects the role of no Pod has no endpoint, even if the user may not see that.
 		selectsRoleOfNoPod := b.roleKey != "" && len(b.pods) == 0
@@ -65,7 +69,9 @@ type backends struct {
 
 // backendsOf returns the backends of a Service. ours reports whether the Service belongs to
 // podlease: it selects a role, or it has the labels or the name of an injected workload.
-func (e *examination) backendsOf(s *corev1.Service, injected []advice.Workload) (b backends, ours bool) {
+func (e *examination) backendsOf(
+	s *corev1.Service, members []cluster.Member, injected []advice.Workload,
+) (b backends, ours bool) {
 	if len(s.Spec.Selector) == 0 || s.Spec.Type == corev1.ServiceTypeExternalName {
 		return b, false
 	}
@@ -79,7 +85,7 @@ func (e *examination) backendsOf(s *corev1.Service, injected []advice.Workload) 
 	}
 
 	selector := labels.SelectorFromValidatedSet(b.others)
-	for _, c := range e.members {
+	for _, c := range members {
 		if c.Namespace == s.Namespace && selector.Matches(labels.Set(c.Labels)) {
 			b.pods = append(b.pods, c)
 		}
@@ -101,10 +107,10 @@ func (e *examination) backendsOf(s *corev1.Service, injected []advice.Workload) 
 }
 
 func (e *examination) holderOutside(pods []cluster.Member) *cluster.Member {
-	for _, c := range e.members {
-		if len(pods) > 0 && c.Lock == pods[0].Lock && c.Label() == annotations.RoleActive &&
-			!slices.ContainsFunc(pods, func(p cluster.Member) bool { return p.ID() == c.ID() }) {
-			return &c
+	for i := range e.members {
+		if m := &e.members[i]; len(pods) > 0 && m.Lock == pods[0].Lock && isLabelledActive(*m) &&
+			!slices.ContainsFunc(pods, func(p cluster.Member) bool { return p.UID == m.UID }) {
+			return m
 		}
 	}
 	return nil

@@ -128,7 +128,7 @@ func TestAServiceWithoutAnEndpointHasACause(t *testing.T) {
 		s := newShop()
 		provoke(s)
 		s.findRoleLabels()
-		b, ours := s.backendsOf(s.service, s.workloads)
+		b, ours := s.backendsOf(s.service, s.members, s.workloads)
 		c := b.cause()
 		got := joined(string(c.verdict), c.text, c.advice)
 		if !ours || !strings.Contains(got, want) || strings.HasPrefix(got, "fit") != strings.HasPrefix(want, "fit") {
@@ -168,7 +168,7 @@ func TestAStrayHolderIsNoOtherWorkload(t *testing.T) {
 	if _, err := s.strays(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	b, _ := s.backendsOf(s.service, s.workloads)
+	b, _ := s.backendsOf(s.service, s.members, s.workloads)
 	if c := b.cause(); c.verdict != "" || !strings.Contains(c.advice, "podlease step-down shop/web") {
 		t.Errorf("got %+v, want a warning that advises a step-down", c)
 	}

@@ -48,7 +48,7 @@ func TestTheAdviceForAWrongLabelNamesAReplacedServiceAccount(t *testing.T) {
 	s := newShop()
 	s.a.Labels[annotations.Role] = annotations.RoleStandby
 	s.findRoleLabels()
-	b, _ := s.backendsOf(s.service, s.workloads)
+	b, _ := s.backendsOf(s.service, s.members, s.workloads)
 	for _, got := range []string{linesOf(&s.examination, s.roles), b.cause().advice} {
 		if !strings.Contains(got, "ServiceAccount was replaced") || !strings.Contains(got, "kubectl rollout restart") {
 			t.Errorf("doctor says %q, want the replaced ServiceAccount and a restart", got)

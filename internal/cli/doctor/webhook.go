@@ -80,7 +80,8 @@ func (e *examination) hasEndpoint(ctx context.Context, hook *admissionregistrati
 		return true, nil
 	}
 	const serviceHasPorts = true // the API server calls the webhook at a port of this Service
-	if ready, err := e.HasReadyEndpoint(ctx, service.Namespace, service.Name, serviceHasPorts); ready || err != nil {
+	endpoints, err := e.Endpoints(ctx, service.Namespace)
+	if ready := endpoints.HasReady(service.Namespace, service.Name, serviceHasPorts); ready || err != nil {
 		return ready, err
 	}
 	if !e.lasts(webhookWithoutEndpoints, service.Namespace+"/"+service.Name, true) {
