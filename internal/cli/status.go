@@ -29,7 +29,8 @@ Without NAME, the Redis user needs the permission +scan.
 
 Exit codes:
   0  success
-  1  with --redis: fewer than a quorum of the Redis nodes answer and are eligible; or another error
+  1  with --redis: fewer than a quorum of the Redis nodes answer, are eligible and accept writes;
+     or another error
   2  wrong settings`
 
 // Values of --output.

@@ -100,8 +100,7 @@ never adds a Pod whose app would run. With 'standbys: "1"':
 - A paused Deployment and a StatefulSet with a 'partition' get no standby from 0 replicas, because
   they may start Pods from the old template.
 - The API server calls the webhook only if the count may change. Such a write fails while the controller
-  is down, or too old to know the annotation. You can still scale to 0, and
-  [remove podlease](../how-to/adopt.md#go-back).
+  is down. You can still scale to 0, and [remove podlease](../how-to/adopt.md#go-back).
 - 'kubectl scale' and autoscalers bypass the webhook, so do not combine 'standbys' with an autoscaler.
 - podlease does not change the count of a workload with a controlling owner, such as an operator.
 - 'podlease doctor' names a workload that [lacks its standby](../runbook.md#standby-missing).
