@@ -35,6 +35,6 @@ spec:
     reason: Forbidden
     message: >-
       the Pod has podlease.io/mode, but no webhook applied the mode, so it could work beside the active Pod:
-      install podlease again in a version that has modes, or replace the mode by the annotations that it sets, or
+      install podlease again, or replace the mode by the annotations that it sets, or
       scale each such workload to 1 first, and then
       allow all such Pods with "kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy podlease-mode"
