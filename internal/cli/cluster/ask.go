@@ -4,19 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
 const (
-	// parallel is how many sidecars Ask asks at the same time.
-	parallel = 16
+	// parallel is how many sidecars Ask asks at the same time, apart from silent ones.
+	parallel = 64
+	// mostOpen bounds the open requests, with those to silent sidecars.
+	mostOpen = 640
+	// patience is the time without any reply after which the open requests count as silent.
+	patience = 500 * time.Millisecond
 	// askTimeout bounds the requests to one sidecar.
 	askTimeout = 5 * time.Second
 )
@@ -98,21 +104,57 @@ func askAll[T any](
 	ctx context.Context, c *Cluster, candidates []Candidate, ask func(context.Context, sidecarclient.Client) (T, error),
 ) ([]T, []error) {
 	replies, errs := make([]T, len(candidates)), make([]error, len(candidates))
-	var asking errgroup.Group
-	asking.SetLimit(parallel)
-	for i, candidate := range candidates {
+	server := &watched{Doer: c.http}
+	inParallel(ctx, len(candidates), &server.replied, func(i int) {
+		candidate := candidates[i]
 		if reason := candidate.NotRunning(); reason != "" {
 			errs[i] = errors.New("the sidecar does not run: " + reason)
-			continue
+			return
 		}
-		asking.Go(func() error {
-			ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, errNoReply)
-			defer cancel()
-			url := c.proxyURL(candidate.Namespace, candidate.Name, candidate.Port())
-			replies[i], errs[i] = ask(ctx, sidecarclient.Client{URL: url, HTTP: podProxy{c.http}})
-			return nil
-		})
-	}
-	_ = asking.Wait() // errs has the errors
+		ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, errNoReply)
+		defer cancel()
+		url := c.proxyURL(candidate.Namespace, candidate.Name, candidate.Port())
+		replies[i], errs[i] = ask(ctx, sidecarclient.Client{URL: url, HTTP: podProxy{server}})
+	})
 	return replies, errs
+}
+
+// inParallel calls ask for each sidecar. Silent sidecars would fill a fixed pool, and each filling would
+// cost a time limit. So they give up their places when all replies have stopped. A busy API server
+// still replies, so it gets no additional requests.
+func inParallel(ctx context.Context, sidecars int, replied *atomic.Bool, ask func(i int)) {
+	ended := make(chan struct{}, sidecars)
+	checks := time.Tick(patience)
+	free := parallel
+	for begun, done := 0, 0; done < sidecars; {
+		for ; free > 0 && begun < min(sidecars, done+mostOpen); free, begun = free-1, begun+1 {
+			go func(i int) {
+				ask(i)
+				ended <- struct{}{}
+			}(begun)
+		}
+		progress.Step(ctx, "asking the sidecars: %d of %d are done", done, sidecars)
+		select {
+		case <-ended:
+			free, done = free+1, done+1
+		case <-checks:
+			if !replied.Swap(false) {
+				free = parallel
+			}
+		}
+	}
+}
+
+// watched notes that a request has got a reply.
+type watched struct {
+	sidecarclient.Doer
+	replied atomic.Bool
+}
+
+func (w *watched) Do(request *http.Request) (*http.Response, error) {
+	response, err := w.Doer.Do(request)
+	if err == nil {
+		w.replied.Store(true)
+	}
+	return response, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/pager"
 
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/internal/cmdline/settings"
 )
 
@@ -75,7 +77,8 @@ func Connect(cfg Config) (*Cluster, error) {
 func (c *Cluster) connect(rc *rest.Config) (err error) {
 	rc.UserAgent, rc.Timeout = "podlease", requestTimeout
 	rc.WarningHandler = rest.NoWarnings{}
-	rc.QPS = -1 // there are few requests, and Ask bounds how many run at a time
+	rc.QPS = -1 // the callers bound how many requests run at a time
+	rc.Wrap(func(next http.RoundTripper) http.RoundTripper { return &reporting{next: next} })
 	if c.http, err = rest.HTTPClientFor(rc); err != nil {
 		return err
 	}
@@ -86,6 +89,22 @@ func (c *Cluster) connect(rc *rest.Config) (err error) {
 	c.Metadata, err = metadata.NewForConfigAndClient(rc, c.http)
 	return err
 }
+
+// reporting shows the requests as progress. It runs after a plugin for credentials, which may prompt the user.
+type reporting struct {
+	next     http.RoundTripper
+	requests atomic.Int64
+}
+
+func (r *reporting) RoundTrip(request *http.Request) (*http.Response, error) {
+	if !strings.Contains(request.URL.Path, "/proxy/") { // Ask counts these itself
+		progress.Step(request.Context(), "asking the API server: request %d", r.requests.Add(1))
+	}
+	return r.next.RoundTrip(request)
+}
+
+// WrappedRoundTripper lets client-go reach the transport, as when it cancels a request.
+func (r *reporting) WrappedRoundTripper() http.RoundTripper { return r.next }
 
 // Pods lists Pods in a namespace, or in all namespaces if it is empty.
 func (c *Cluster) Pods(ctx context.Context, namespace, selector string) ([]*corev1.Pod, error) {

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -45,17 +46,31 @@ func (c *Cluster) Unobeyed(ctx context.Context, members []Member) (out []podplan
 	return out
 }
 
-// roleFollower returns [advice.FollowsRole] for candidates. The function lists the Services of a
-// namespace at most once, and reports true if it cannot.
+// roleFollower returns [advice.FollowsRole] for candidates. The function lists Services only if it needs
+// them, and reports true if it cannot. For a second namespace, it tries to list those of all at once.
 func (c *Cluster) roleFollower(ctx context.Context) func(Candidate) bool {
-	lists := map[string]func() ([]*corev1.Service, error){}
-	return func(candidate Candidate) bool {
-		namespace := candidate.Namespace
-		if lists[namespace] == nil {
-			lists[namespace] = sync.OnceValues(func() ([]*corev1.Service, error) { return c.Services(ctx, namespace) })
+	list := func(namespace string) func() ([]*corev1.Service, error) {
+		return sync.OnceValues(func() ([]*corev1.Service, error) { return c.Services(ctx, namespace) })
+	}
+	all, own := list(""), map[string]func() ([]*corev1.Service, error){}
+	servicesFor := func(namespace string) ([]*corev1.Service, error) {
+		if own[namespace] == nil {
+			own[namespace] = list(namespace)
 		}
-		services, err := lists[namespace]()
-		facts := advice.Cluster{RoleLabel: candidate.RoleLabel(), Services: services}
-		return err != nil || advice.FollowsRole(podplan.OutlineOf(candidate.Pod), facts)
+		if len(own) > 1 {
+			if services, err := all(); !apierrors.IsForbidden(err) {
+				return services, err
+			}
+		}
+		return own[namespace]()
+	}
+	return func(candidate Candidate) bool {
+		outline, facts := podplan.OutlineOf(candidate.Pod), advice.Cluster{RoleLabel: candidate.RoleLabel()}
+		if advice.FollowsRole(outline, facts) {
+			return true
+		}
+		var err error
+		facts.Services, err = servicesFor(candidate.Namespace)
+		return err != nil || advice.FollowsRole(outline, facts)
 	}
 }

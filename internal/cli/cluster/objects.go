@@ -53,6 +53,8 @@ func newObjects(rc *rest.Config, client *http.Client) (*objects, error) {
 		if group.Group == "" {
 			cfg.APIPath = "/api"
 		}
+		// Both ends need much more CPU time for a list of Pods in JSON.
+		cfg.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 		cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 
 		made, err := rest.RESTClientForConfigAndClient(cfg, client)
