@@ -19,7 +19,7 @@ const cleanupTimeout = 5 * time.Second
 
 // Cluster reaches the Pods. *cluster.Cluster implements it.
 type Cluster interface {
-	Ask(ctx context.Context, candidates []cluster.Candidate) []cluster.Member
+	AskAgain(ctx context.Context, candidates []cluster.Candidate, earlier []cluster.Member) []cluster.Member
 	Annotate(ctx context.Context, candidate cluster.Candidate, key, value string) error
 }
 
@@ -37,6 +37,10 @@ type Request struct {
 	Timeout time.Duration
 	// Printf prints one line for the user.
 	Printf func(format string, args ...any)
+
+	// first has the first answers. poll does not wait again for a sidecar that was silent then, and uses
+	// its Pod's labels. It is nil in a pause, which only a sidecar can confirm.
+	first pods
 }
 
 // Run hands over among the candidates of one lock. It returns an error if the role has not moved.
@@ -46,7 +50,8 @@ func (r Request) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all, err := r.poll(ctx, r.Cluster.Ask(ctx, candidates), wait{timeout: r.Timeout, done: func(all pods) bool {
+	r.first = r.Cluster.AskAgain(ctx, candidates, nil)
+	all, err := r.poll(ctx, r.first, wait{timeout: r.Timeout, done: func(all pods) bool {
 		wanted := r.successors(all)
 		// A successor that has just stepped down will soon contend again, so do not refuse yet.
 		return r.Force || len(wanted.filter(canTakeOver)) > 0 || len(wanted.filter(restsAfterStepDown)) == 0

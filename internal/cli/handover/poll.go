@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/podlease/podlease/internal/cli/progress"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -80,10 +81,11 @@ func (r Request) read(ctx context.Context) (pods, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Cluster.Ask(ctx, candidates), nil
+	return r.Cluster.AskAgain(ctx, candidates, r.first), nil
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
+	progress.Step(ctx, "waiting for the Pods")
 	select {
 	case <-time.After(d):
 		return nil

@@ -25,7 +25,8 @@ func (r Request) GiveHeadStart(ctx context.Context, candidates []cluster.Candida
 	defer cancel()
 	isNew := func(p pod) bool { return !newest.IsOld(p.Candidate) }
 	failed := func(p pod) bool { return p.CommandFailed() }
-	_, _ = r.poll(ctx, r.Cluster.Ask(ctx, candidates), wait{
+	r.first = r.Cluster.AskAgain(ctx, candidates, nil)
+	_, _ = r.poll(ctx, r.first, wait{
 		timeout: headStart,
 		done: func(all pods) bool {
 			if slices.ContainsFunc(all, pod.IsActive) || slices.ContainsFunc(all.filter(isNew), failed) {
