@@ -73,6 +73,7 @@ func (e *examination) checks() []step {
 		{"roles", e.roles},
 		{"locks", e.unobeyed},
 		{"obstacles", e.obstacles},
+		{"obstacles", e.missingPods},
 		{"pauses", e.pauses},
 		{"pauses", e.pausesWithoutPods},
 		{"rollouts", e.rollouts},

@@ -2,6 +2,11 @@ package doctor
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
@@ -44,3 +49,30 @@ func (e *examination) standbysOf(holder cluster.Member, standbys []cluster.Membe
 }
 
 func obstacleOf(m cluster.Member) string { return m.Obstacle().Text }
+
+// missingPods looks for workloads whose standby or holder does not even exist, as after a release that a
+// quota or a policy refuses.
+func (e *examination) missingPods(context.Context) (success string, err error) {
+	members := groupBy(e.members, func(m cluster.Member) string { return m.Workload })
+	for _, w := range e.workloads {
+		pods, p := members[w.ID()], noUsableStandby
+		switch {
+		case !w.WantsSidecar() || w.JobSpec != nil || len(pods) >= int(w.WantedPods):
+			continue
+		case len(pods) == 0 && w.Failure != "":
+			p = noActivePod
+		case len(pods) != 1 || pods[0].IsStandby():
+			continue
+		}
+		holdsUpNext := func(m cluster.Member) bool {
+			ready := podview.Condition(m.Pod, corev1.PodReady).LastTransitionTime.Time
+			return !m.IsOverdue() ||
+				(w.StatefulSet != nil && time.Since(ready) < time.Duration(w.StatefulSet.MinReadySeconds)*time.Second)
+		}
+		if e.lasts(p, w.ID(), !slices.ContainsFunc(pods, holdsUpNext)) {
+			e.report(p, diagnosis.Warning, "read its events: kubectl describe --namespace "+w.Namespace+" "+w.Target(),
+				"%s", joined(fmt.Sprintf("%s %s has %d of its %d Pods", w.Kind, w.ID(), len(pods), w.WantedPods), w.Failure))
+		}
+	}
+	return "", nil
+}
