@@ -99,7 +99,7 @@ func TestDoctorAndStatusNameAFailingInitContainer(t *testing.T) {
 		tc.verify.Name = "verify"
 		s.b.Status.Phase = corev1.PodPending
 		s.b.Status.InitContainerStatuses = []status{tc.verify, {Name: "podlease", State: waits("PodInitializing")}}
-		s.members = new(cluster.Cluster).Ask(t.Context(), cluster.CandidatesOf(s.members)) // it asks no sidecar that does not run
+		s.members = new(cluster.Cluster).Ask(t.Context(), cluster.CandidatesOf(s.members)) // it sends no request
 
 		role := cluster.Locks(s.members)[0].Candidates[0]
 		if !strings.Contains(role.Problem, tc.want) || role.Reason != "" {
@@ -110,7 +110,8 @@ func TestDoctorAndStatusNameAFailingInitContainer(t *testing.T) {
 		if len(s.result.checks) != 1 || strings.Contains(got, tc.want) == tc.young {
 			t.Errorf("%s: doctor says %q, want one line, with %q unless the Pod is new", name, got, tc.want)
 		}
-		if want := (tc.want == crashes || tc.verify.State.Waiting != nil && tc.want != notStarted) && !tc.young; strings.Contains(got, "--namespace shop b -c verify") != want {
+		failed := tc.want == crashes || strings.Contains(tc.want, "ErrImagePull")
+		if want := failed && !tc.young; strings.Contains(got, "--namespace shop b -c verify") != want {
 			t.Errorf("%s: doctor says %q, want the container's log: %v", name, got, want)
 		}
 	}

@@ -275,7 +275,7 @@ var _ = Describe("podlease doctor", func() {
 		active := answersAs("active", "")
 		pod{ns, "web", "web-b", "active", active, nil}.create(ctx)
 		d := diagnose(podlease(ctx, "doctor", "-n", ns, "-o=json"))
-		Expect(d.of("sidecars")).To(And(HaveField("Verdict", "fit"), HaveField("Found", HaveSuffix("under way: ending/web-a"))))
+		Expect(d.of("sidecars").Verdict + d.of("sidecars").Found).To(MatchRegexp("^fit.*under way: ending/web-a$"))
 		Expect(active.looks.Load()).To(BeEquivalentTo(1))
 
 		By("a Pod whose sidecar has exited, and whose kubelet reports that late")

@@ -64,8 +64,8 @@ var _ = Describe("status, doctor and step-down agree", func() {
 		holder.patch(ctx, `{"metadata":{"annotations":{"podlease.io/active-since":"2020-01-01T00:00:00.000Z"}}}`)
 		says := MatchRegexp(`orders-a.*active.*container app is not ready`)
 		By("a user who sees only the Pod's annotations")
-		Expect(diagnose(podleaseAs(ctx, reader(ctx, ws.namespace), ws.namespace, "doctor", "-o=json")).of("active-pod-unready")).
-			To(And(HaveField("Verdict", "warning"), HaveField("Found", says)))
+		d := diagnose(podleaseAs(ctx, reader(ctx, ws.namespace), ws.namespace, "doctor", "-o=json"))
+		Expect(d.of("active-pod-unready")).To(And(HaveField("Verdict", "warning"), HaveField("Found", says)))
 		Expect(podlease(ctx, "status", "unready-holder/orders").stdout).To(says)
 
 		failed := ws.start(ctx, "orders-b")

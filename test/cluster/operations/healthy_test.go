@@ -32,7 +32,13 @@ func TestHealthy(t *testing.T) {
 	var running sync.WaitGroup
 	operations := []func(workload){
 		r.rollOut,
-		func(w workload) { r.scale(w, 3) },
+		func(w workload) {
+			if w.Gated { // its strategy allows no third replica
+				r.scale(w, 1)
+			} else {
+				r.scale(w, 3)
+			}
+		},
 		r.stepDown,
 		func(w workload) { r.deletePod(w, isLabelled) },
 		func(w workload) { r.scale(w, 2) },
@@ -50,7 +56,7 @@ func TestHealthy(t *testing.T) {
 	}
 
 	calls := 0
-	for ; sleep(ctx, doctorEvery); calls++ {
+	for ; !t.Failed() && sleep(ctx, doctorEvery); calls++ {
 		running.Go(func() {
 			if _, err := testcluster.Run(t.Context(), "", r.tool, "doctor"); err != nil {
 				r.log("doctor warns")
@@ -58,6 +64,7 @@ func TestHealthy(t *testing.T) {
 			}
 		})
 	}
+	stop()
 	running.Wait()
 	t.Logf("calls of doctor: %d", calls)
 	r.Expect(r.seen.completeRuns()).NotTo(BeEmpty())
