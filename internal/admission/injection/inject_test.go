@@ -1,6 +1,7 @@
 package injection_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -142,6 +143,32 @@ func TestReadiness(t *testing.T) {
 		}
 		if c.StartupProbe == nil || c.StartupProbe.HTTPGet.Path != "/livez" {
 			t.Errorf("%s: start-up depends on Redis", mode)
+		}
+	}
+}
+
+// The sidecar exits between two probes. In a Job, it needs a longer pause for that, which must neither
+// keep the Pod Ready much longer nor delay the restart of a hung sidecar.
+func TestProbesLeaveTheSidecarAPauseForItsExit(t *testing.T) {
+	describe := func(p *corev1.Probe) string {
+		return fmt.Sprintf("%d x %ds %v", p.FailureThreshold, p.PeriodSeconds, p.HTTPGet.HTTPHeaders)
+	}
+	for name, tt := range map[string]struct {
+		pod                 *corev1.Pod
+		readiness, liveness string
+	}{
+		"a Deployment": {
+			owned("apps/v1", "ReplicaSet", "x"),
+			"3 x 1s [{Podlease-Probe-Period 1s}]", "3 x 10s [{Podlease-Probe-Period 10s}]",
+		},
+		"a Job": {
+			owned("batch/v1", "Job", "x"),
+			"1 x 4s [{Podlease-Probe-Period 4s}]", "7 x 4s [{Podlease-Probe-Period 4s}]",
+		},
+	} {
+		c := sidecar(t, inject(t, tt.pod).Pod)
+		if r, l := describe(c.ReadinessProbe), describe(c.LivenessProbe); r != tt.readiness || l != tt.liveness {
+			t.Errorf("%s: readiness %s, liveness %s; want %s, %s", name, r, l, tt.readiness, tt.liveness)
 		}
 	}
 }

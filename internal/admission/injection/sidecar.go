@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -13,6 +14,7 @@ import (
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/probe"
 	"github.com/podlease/podlease/internal/pod/variables"
 )
 
@@ -20,6 +22,7 @@ const (
 	program = "/podlease-sidecar"
 	// startSeconds is how long the sidecar may need until it answers.
 	startSeconds = 60
+	jobPeriod    = int32(probe.JobPeriod / time.Second)
 )
 
 // sidecar returns the container with all defaults of the API server, so that a second call changes
@@ -51,7 +54,7 @@ func (i *injector) sidecar() corev1.Container {
 	} else {
 		// With restart rules, a liveness probe would hide a loss: a restart by the kubelet does not
 		// trigger the rules.
-		c.LivenessProbe = ownProbe("/livez", 10, 3)
+		c.LivenessProbe = i.livenessProbe()
 	}
 
 	if i.Exec {
@@ -167,15 +170,36 @@ func ownProbe(path string, period, failures int32) *corev1.Probe {
 	}
 }
 
+// recurringProbe returns a probe that tells the sidecar its period, so that the sidecar can exit between
+// two probes. A sidecar that does not know the header ignores it.
+func recurringProbe(path string, period, failures int32) *corev1.Probe {
+	p := ownProbe(path, period, failures)
+	p.HTTPGet.HTTPHeaders = []corev1.HTTPHeader{{Name: probe.PeriodHeader, Value: fmt.Sprintf("%ds", period)}}
+	return p
+}
+
+func (i *injector) inJob() bool { return podview.OwningJob(i.Pod) != "" }
+
+// livenessProbe restarts a sidecar that has failed for at most 30 s.
+func (i *injector) livenessProbe() *corev1.Probe {
+	if i.inJob() {
+		return recurringProbe("/livez", jobPeriod, 30/jobPeriod)
+	}
+	return recurringProbe("/livez", 10, 3)
+}
+
 func (i *injector) readinessProbe() *corev1.Probe {
 	switch i.Set.Readiness {
 	case annotations.ReadinessParticipating:
-		return ownProbe("/readyz", 1, 3)
+		if i.inJob() { // one failure counts, so that the longer period does not keep the Pod Ready
+			return recurringProbe("/readyz", jobPeriod, 1)
+		}
+		return recurringProbe("/readyz", 1, 3)
 	case annotations.ReadinessActive:
 		return ownProbe("/leader", 1, 1)
 	case annotations.ReadinessGate:
 		// Without a probe, a former holder that cannot close its gate would stay Ready.
-		return ownProbe("/livez?gate=true", 1, 3)
+		return recurringProbe("/livez?gate=true", 1, 3)
 	}
 	return nil
 }

@@ -44,14 +44,20 @@ func (s *sidecar) readDeletion(ctx context.Context) {
 // jobLabel is on each Pod of a Job.
 const jobLabel = "batch.kubernetes.io/job-name"
 
+// inJob reports whether the Pod belongs to a Job.
+func (s *sidecar) inJob() bool {
+	if s.opt.PodinfoDir == "" {
+		return false
+	}
+	pod, _ := (&podinfo.Watch{Dir: s.opt.PodinfoDir, Log: s.log}).Poll()
+	return pod.Labels[jobLabel] != ""
+}
+
 // awaitJobCount keeps the deleted Pod of a Job alive until the Job has counted it as failed.
 // Otherwise, an interrupted command that exits at once with code 0 would complete the Job. Call it
 // after the release, so that the next Pod does not wait.
 func (s *sidecar) awaitJobCount(ctx context.Context) {
-	if s.kubernetes == nil || s.opt.PodinfoDir == "" {
-		return
-	}
-	if pod, _ := (&podinfo.Watch{Dir: s.opt.PodinfoDir, Log: s.log}).Poll(); pod.Labels[jobLabel] == "" {
+	if s.kubernetes == nil {
 		return
 	}
 	if err := s.kubernetes.publisher.AwaitCount(ctx); err != nil {

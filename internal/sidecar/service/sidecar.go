@@ -25,6 +25,7 @@ import (
 	"github.com/podlease/podlease/internal/sidecar/forwarding"
 	"github.com/podlease/podlease/internal/sidecar/history"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
+	"github.com/podlease/podlease/internal/sidecar/probepause"
 	"github.com/podlease/podlease/internal/sidecar/succession"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
@@ -46,6 +47,7 @@ type sidecar struct {
 	candidate  *election.Candidate
 	standing   *succession.Driver    // nil without annotations, probes and a forwarder
 	forwarder  *forwarding.Forwarder // nil without --forward
+	probes     probepause.Schedule
 
 	status, control, forwarderSocket net.Listener
 }
@@ -198,6 +200,7 @@ func (s *sidecar) logStart(version string) {
 // run runs the candidate until ctx ends. The endpoints and the publisher run until the candidate
 // has ended.
 func (s *sidecar) run(ctx context.Context) error {
+	started := time.Now()
 	helperCtx, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	failed := make(chan error, 2)
@@ -221,7 +224,13 @@ func (s *sidecar) run(ctx context.Context) error {
 	if s.forwarder != nil && err == nil {
 		s.forwarder.Linger(s.opt.ForwardLinger, s.expectsHolder)
 	}
-	s.awaitJobCount(helperCtx)
+	inJob := s.inJob()
+	if inJob {
+		s.awaitJobCount(helperCtx)
+	}
+	if err == nil {
+		s.awaitProbePause(started, inJob)
+	}
 	end()
 	helpers.Wait()
 	s.close()
@@ -271,7 +280,7 @@ func (s *sidecar) startHelpers(ctx context.Context, failed chan<- error) *sync.W
 	control := httpapi.WithPod(readOnly.NoteQuestions(verbs), pod)
 	status := httpapi.WithPod(readOnly.NoteQuestions(httpapi.WithElector(readOnly, s.candidate, s.name())), pod)
 
-	helpers.Go(func() { web(s.status, status) })
+	helpers.Go(func() { web(s.status, s.probes.Observe(status)) })
 	helpers.Go(func() { web(s.control, control) })
 	helpers.Go(func() { s.kubernetes.run(ctx, s.candidate) })
 	helpers.Go(func() { s.history.Follow(ctx, s.candidate) })

@@ -174,6 +174,11 @@ func specsOfExec(ns string) {
 		})
 		w.waitCompleted(ctx, 3)
 		report("time of a Job with three Pods", "%v", (boottime.Now() - start).Round(time.Millisecond))
+		finished, err := w.pods(ctx)
+		Expect(err).NotTo(HaveOccurred())
+		for _, pod := range finished {
+			Expect(w.events(ctx, pod.Name)).NotTo(ContainElement(HavePrefix("Unhealthy")), pod.Name)
+		}
 
 		held := workload{ns, "held"}
 		held.deploy(ctx, 1, "inject", "true")
