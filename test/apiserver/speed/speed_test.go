@@ -89,8 +89,11 @@ func (t tool) onRedis(b *testing.B) {
 	}
 
 	nodes := "--redis=" + strings.Join(redistest.URLs(servers), ",")
-	for _, state := range []string{"healthy", "stalled"} {
-		if state == "stalled" {
+	for _, state := range []string{"healthy", "stalled", "frozen"} {
+		switch state {
+		case "stalled": // it still accepts logins, so each request waits for its own time limit
+			must(b, servers[0].Client().Do(b.Context(), "client", "pause", time.Hour.Milliseconds(), "write").Err())
+		case "frozen":
 			servers[0].Freeze()
 		}
 		t.measure(b, "status-redis/"+state, "held by "+t.workloads[0].namespace, "status", nodes)
