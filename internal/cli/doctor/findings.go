@@ -70,7 +70,7 @@ func (e *examination) review(w advice.Workload, members []cluster.Member, facts 
 		}
 		lacksPods := len(pods) < int(w.WantedPods) || w.Failure != ""
 		confirmed := f.Severity == advice.Suspicion && lacksPods &&
-			e.lasts(problem(f.Kind), w.ID(), w.Failure != "" || all(pods, cluster.Member.IsOverdue))
+			e.lasts(problem(f.Kind), w.ID(), all(pods, cluster.Member.IsOverdue))
 		e.addFinding(w.Kind+" "+w.ID(), f, confirmed)
 	}
 	return findings
