@@ -121,7 +121,8 @@ never adds a Pod whose app would run. With 'standbys: "1"':
 ### readiness
 
 - 'participating': the Pod is Ready while a Redis quorum answers, unless
-  [an old process hangs](../runbook.md#process-does-not-end).
+  [an old process hangs](../runbook.md#process-does-not-end). The kubelet checks that each second, and
+  in a Job every 4 s.
 - 'active': only the active Pod is Ready.
 - 'gate': only the active Pod is Ready, through the readiness gate 'podlease.io/active'.
 - 'none': the sidecar has no readiness probe.
