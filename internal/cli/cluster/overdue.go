@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -78,10 +79,12 @@ func gracePeriod(pod *corev1.Pod) time.Duration {
 // IsOverdue reports whether a healthy Pod would work by now, or be able to take over.
 func (m Member) IsOverdue() bool {
 	switch a := m.Answer; {
-	case StartsOrEnds(m.Pod), a.FinishForMs > 0:
+	case !endOf(m.Pod).IsZero() && StartsOrEnds(m.Pod), a.FinishForMs > 0:
 		return false
 	case podview.Stranded(m.Pod), m.CommandFailed(), a.Cause.Failed(), m.Paused() && a.InState(election.StatePaused):
 		return true // no healthy change leads here, and a Pod that keeps failing never stays in one state
+	case StartsOrEnds(m.Pod):
+		return false
 	case a.InState(election.StateWaitingForToken): // Pods that get no token take turns, so none waits long
 		return m.HasSettled()
 	case !m.Answered():
@@ -125,4 +128,24 @@ func vacancyIsOverdue(members []Member) bool {
 		noneOnItsWay = noneOnItsWay && m.IsOverdue() && !a.InState(election.StateContending)
 	}
 	return noneOnItsWay
+}
+
+// crashWindow is how long the kubelet remembers a crash: after a longer run, it restarts a container at once.
+const crashWindow = 10 * time.Minute
+
+// KeepsCrashing reports whether the Pod's command has recently failed, and not only once. Only a Pod
+// with podlease exec shows that, because others may restart their app after each term.
+func (m Member) KeepsCrashing() bool {
+	return podview.RequiresCommand(m.Pod) && m.DeletionTimestamp == nil &&
+		slices.ContainsFunc(m.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+			exit := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
+			again := s.RestartCount > 1 || (s.RestartCount > 0 && !podview.Trusted(m.Pod)) // a second trial counts
+			return again && exit != nil && exit.ExitCode != 0 &&
+				exit.FinishedAt.Sub(exit.StartedAt.Time) < crashWindow && time.Since(exit.FinishedAt.Time) < crashWindow
+		})
+}
+
+// WorksSteadily reports whether the Pod has been active for longer than a start takes.
+func (m Member) WorksSteadily() bool {
+	return m.IsActive() && (!m.Answered() || m.Answer.AsOf.Sub(m.Answer.Since.Time) > startTime)
 }

@@ -74,6 +74,7 @@ func (e *examination) checks() []step {
 		{"locks", e.unobeyed},
 		{"obstacles", e.obstacles},
 		{"obstacles", e.missingPods},
+		{"obstacles", e.crashes},
 		{"pauses", e.pauses},
 		{"pauses", e.pausesWithoutPods},
 		{"rollouts", e.rollouts},

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -59,7 +61,7 @@ func (e *examination) missingPods(context.Context) (success string, err error) {
 		switch {
 		case !w.WantsSidecar() || w.JobSpec != nil || len(pods) >= int(w.WantedPods):
 			continue
-		case len(pods) == 0 && w.Failure != "":
+		case len(pods) == 0 && (w.Failure != "" || isEmptySet(w)):
 			p = noActivePod
 		case len(pods) != 1 || pods[0].IsStandby():
 			continue
@@ -72,6 +74,27 @@ func (e *examination) missingPods(context.Context) (success string, err error) {
 		if e.lasts(p, w.ID(), !slices.ContainsFunc(pods, holdsUpNext)) {
 			e.report(p, diagnosis.Warning, "read its events: kubectl describe --namespace "+w.Namespace+" "+w.Target(),
 				"%s", joined(fmt.Sprintf("%s %s has %d of its %d Pods", w.Kind, w.ID(), len(pods), w.WantedPods), w.Failure))
+		}
+	}
+	return "", nil
+}
+
+// isEmptySet reports whether a StatefulSet has no Pod. Unlike a Deployment, it reports no refusal.
+func isEmptySet(w advice.Workload) bool {
+	set, ok := w.Object.(*appsv1.StatefulSet)
+	return ok && set.Status.Replicas == 0
+}
+
+// crashes finds a lock whose Pods take turns in failing. Each of their states is short, and a Pod may
+// work at the moment, so no other check would warn all the time.
+func (e *examination) crashes(context.Context) (success string, err error) {
+	for members := range cluster.ByLock(e.members) {
+		crashing := filter(members, cluster.Member.KeepsCrashing)
+		if len(crashing) > 0 && !slices.ContainsFunc(members, cluster.Member.WorksSteadily) &&
+			podview.OwningJob(crashing[0].Pod) == "" && e.lasts(roleKeepsMoving, crashing[0].Lock, true) {
+			e.report(roleKeepsMoving, diagnosis.Warning,
+				"read the app's log: kubectl logs --previous --namespace "+crashing[0].Namespace+" "+crashing[0].Name,
+				"no Pod of lock %s works steadily, and a container keeps crashing in %s", crashing[0].Lock, some(idsOf(crashing)))
 		}
 	}
 	return "", nil

@@ -252,3 +252,20 @@ func TestDoctorNamesAStandbyThatAReleaseHasBroken(t *testing.T) {
 		}
 	}
 }
+
+// A StatefulSet does not replace its only Pod while that is unready.
+func TestDoctorAdvisesToDeleteTheOnlyPodAfterAnUndo(t *testing.T) {
+	for name, status := range map[string]corev1.PodStatus{
+		"a failed trial": {Conditions: []corev1.PodCondition{
+			{Type: annotations.CommandWorks, Status: corev1.ConditionFalse, Reason: annotations.CommandFailed},
+		}},
+		"a wrong image": {Phase: corev1.PodPending},
+	} {
+		s := newShop()
+		s.withRevisions(t, "3", "2")
+		s.members, s.b.Status = s.members[1:], status
+		if got := linesOf(&s.examination, s.rollouts); !strings.Contains(got, "kubectl delete pod --namespace shop b") {
+			t.Errorf("%s: got %q, want the deletion of that Pod", name, got)
+		}
+	}
+}

@@ -24,6 +24,7 @@ const (
 	redisPortClosed         problem = "redis-port-closed"
 	redisQuorumLost         problem = "redis-quorum-lost"
 	rightsMissing           problem = "rights-missing"
+	roleKeepsMoving         problem = "role-moves-again-and-again"
 	rolloutHangs            problem = "rollout-hangs"
 	secretMissing           problem = "secret-missing"
 	serviceHasNoEndpoint    problem = "service-has-no-endpoint"

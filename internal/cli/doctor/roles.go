@@ -9,6 +9,7 @@ import (
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/pkg/election"
 )
 
 const wrongLabelAdvice = "read the sidecar's log: 401 usually means that the Pod's ServiceAccount was replaced, " +
@@ -55,8 +56,11 @@ func (e *examination) vacancy(l cluster.Lock) {
 			reasons = append(reasons, c.Reason)
 		}
 	}
-	e.report(noActivePod, diagnosis.Warning, "run podlease status "+l.Lock+", and fix what the reasons say",
-		"no Pod of lock %s is active: %s", l.Lock, some(reasons))
+	advice := "run podlease status " + l.Lock + ", and fix what the reasons say"
+	if slices.ContainsFunc(l.Candidates, func(r cluster.Role) bool { return r.State == string(election.StatePaused) }) {
+		advice += "; podlease resume ends a pause"
+	}
+	e.report(noActivePod, diagnosis.Warning, advice, "no Pod of lock %s is active: %s", l.Lock, some(reasons))
 }
 
 // twoActive warns at once, because no healthy lock has two active Pods, not even for a moment.

@@ -43,24 +43,26 @@ func (e *examination) rollouts(ctx context.Context) (success string, err error) 
 // brokenStandbys names the standbys of a workload that hold up its rollout, or that an undo has left
 // behind. Their trial may never start, and a StatefulSet never replaces them by itself.
 func (e *examination) brokenStandbys(ctx context.Context, pods []cluster.Member) {
-	if all(pods, func(m cluster.Member) bool { return podview.Revision(m.Pod) == podview.Revision(pods[0].Pod) }) {
-		return
-	}
+	mixed := !all(pods, func(m cluster.Member) bool { return podview.Revision(m.Pod) == podview.Revision(pods[0].Pod) })
 	broken := filter(pods, func(m cluster.Member) bool {
 		otherCause := m.CommandFailed() || m.Paused() || m.Answer.LacksQuorum() || podview.Stranded(m.Pod)
-		return shouldTakeOver(m) && m.Obstacle().IsFault() && !otherCause && e.lasts(rolloutHangs, m.ID(), m.IsOverdue())
+		return shouldTakeOver(m) && m.Obstacle().IsFault() && !otherCause && m.IsOverdue()
 	})
 	if len(broken) == 0 {
 		return
 	}
-
 	first := broken[0]
-	advice := whereToRead(first) + "; if the workload still has that revision, correct it"
-	if podview.SetKind(first.Pod) != "ReplicaSet" {
-		advice += "; then delete that Pod"
+	newest, certain := e.NewestRevisions(ctx, cluster.CandidatesOf(pods))
+	replaced := certain && newest.IsOld(first.Candidate)
+	if (!mixed && !replaced) || !e.lasts(rolloutHangs, first.ID(), true) {
+		return
 	}
-	if newest, certain := e.NewestRevisions(ctx, cluster.CandidatesOf(pods)); certain && newest.IsOld(first.Candidate) {
+
+	advice := whereToRead(first) + "; if the workload still has that revision, correct it"
+	if replaced {
 		advice = deleteOldPod(first)
+	} else if podview.SetKind(first.Pod) != "ReplicaSet" {
+		advice += "; then delete that Pod"
 	}
 	e.report(rolloutHangs, diagnosis.Warning, advice, "the rollout of %s has a standby that cannot take over: %s",
 		first.Workload, describe(broken, obstacleOf))
@@ -80,6 +82,9 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 	failed := idsOf(slices.DeleteFunc(slices.Clone(allFailed), isOld))
 	switch left := filter(allFailed, shouldTakeOver); {
 	case len(failed) > 0:
+	case len(left) > 0 && all(pods, isOld) && e.lasts(rolloutHangs, left[0].ID(), true):
+		e.report(rolloutHangs, diagnosis.Warning, deleteOldPod(left[0]),
+			"the newest revision of %s has no Pod, because it waits for the failed %s", workload, some(idsOf(left)))
 	case !works && e.lasts(rolloutHangs, workload, true):
 		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(pods, newest),
 			"no Pod of %s works yet, although another revision has replaced the failed one of %s",
