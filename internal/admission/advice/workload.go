@@ -43,7 +43,7 @@ type Workload struct {
 	NamesReplicas bool
 	// WantedPods is the least number of Pods that the workload should have now.
 	WantedPods int32
-	// Failure is why Kubernetes cannot create a Pod. Only a Deployment reports it.
+	// Failure is why Kubernetes cannot create a Pod. AsWorkload finds it only in a Deployment.
 	Failure string
 
 	pods    int32                    // status.replicas

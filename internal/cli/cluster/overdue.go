@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
@@ -46,6 +47,15 @@ func StartsOrEnds(pod *corev1.Pod) bool {
 		return time.Since(startOf(pod)) <= ProgressDeadline
 	}
 	return (pod.Status.Phase == corev1.PodPending || stall.Failed) && IsNew(pod)
+}
+
+// firstPodIsOverdue reports whether a Job has never had a Pod, although a healthy quota would have had
+// room by now. A Job's status names no refusal.
+func firstPodIsOverdue(job *batchv1.Job) bool {
+	s := job.Status
+	wantsPods := job.Spec.Parallelism == nil || *job.Spec.Parallelism > 0
+	pods := s.Active + s.Succeeded + s.Failed + *cmp.Or(s.Terminating, new(int32))
+	return wantsPods && pods == 0 && s.StartTime != nil && time.Since(s.StartTime.Time) > ProgressDeadline
 }
 
 // endOf returns the end of the grace period of a Pod that is deleted, or has done its job. It is zero

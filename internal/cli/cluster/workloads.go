@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -26,26 +28,40 @@ import (
 // empty. After an error, the result has the kinds that the user may list.
 func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []advice.Workload, err error) {
 	apps, batch := appsv1.SchemeGroupVersion.WithResource, batchv1.SchemeGroupVersion.WithResource
+	failures := map[types.UID]string{} // of Jobs, by the object that users edit
 	for _, kind := range []schema.GroupVersionResource{
 		apps("deployments"), apps("statefulsets"), apps("daemonsets"), batch("cronjobs"), batch("jobs"),
 	} {
 		objects, failure := listKind[runtime.Object](ctx, c, kind, namespace, "")
 		err = errors.Join(err, failure)
 		for _, object := range objects {
-			if w, ok := advice.AsWorkload(object); ok && (w.Job == nil || !isOmitted(w.Job)) {
+			w, ok := advice.AsWorkload(object)
+			if !ok || (w.Job != nil && rests(w.Job)) {
+				continue
+			}
+			edited := w.Object.GetUID()
+			if owner := metav1.GetControllerOf(w.Object); w.Job != nil && owner != nil {
+				edited = owner.UID
+			} else {
 				found = append(found, w)
 			}
+			if w.Job != nil && firstPodIsOverdue(w.Job) {
+				failures[edited] = fmt.Sprintf("Job %s has waited for its first Pod for over %.0f minutes, "+
+					"and its event FailedCreate says why", w.Name, ProgressDeadline.Minutes())
+			}
 		}
+	}
+	for i, w := range found {
+		found[i].Failure = cmp.Or(w.Failure, failures[w.Object.GetUID()])
 	}
 	return found, err
 }
 
-// isOmitted reports whether a Job has ended or is suspended, or users edit it through its owner.
-func isOmitted(job *batchv1.Job) bool {
-	rests := slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+// rests reports whether a Job has ended or is suspended.
+func rests(job *batchv1.Job) bool {
+	return slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
 		return c.Status == corev1.ConditionTrue // each type of condition means that the Job starts no Pod
 	})
-	return rests || metav1.GetControllerOf(job) != nil
 }
 
 // Endpoints has the EndpointSlices of Services.

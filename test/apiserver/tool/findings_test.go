@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	admissionv1 "k8s.io/api/admission/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -197,6 +199,33 @@ var _ = Describe("The findings of podlease doctor", func() {
 		Expect(examine(ctx, ns).of("quota-too-small")).
 			To(says("warning", "ResourceQuota web has 32Mi", "podlease.io/memory", "containers-do-not-fit"))
 	}, SpecTimeout(timeout))
+
+	DescribeTable("have a run that gets no Pod", func(ctx SpecContext, waited time.Duration, pods int32, warns bool) {
+		ns := newNamespace(ctx, fmt.Sprintf("no-pod-%v-%d", waited, pods))
+		createObject(ctx, ns, batch, "cronjobs", `{schedule: "@daily", jobTemplate: {spec: {template: {`+
+			`metadata: {annotations: {podlease.io/mode: cron}}, spec: {restartPolicy: Never, containers: [`+app+`]}}}}}`)
+		cron, err := admin.BatchV1().CronJobs(ns).Get(ctx, "web", metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		jobs := admin.BatchV1().Jobs(ns)
+		owner := metav1.NewControllerRef(cron, batchv1.SchemeGroupVersion.WithKind("CronJob"))
+		job, err := jobs.Create(ctx, &batchv1.Job{Spec: cron.Spec.JobTemplate.Spec, ObjectMeta: metav1.ObjectMeta{
+			Name: "web-1", OwnerReferences: []metav1.OwnerReference{*owner},
+		}}, metav1.CreateOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		DeferCleanup(jobs.Delete, job.Name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+		job.Status = batchv1.JobStatus{StartTime: &metav1.Time{Time: time.Now().Add(-waited)}, Active: pods}
+		Expect(jobs.UpdateStatus(ctx, job, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
+
+		warning := ContainElement(says("warning", "Job web-1 has waited for its first Pod", "fix", "webhook-refuses-a-pod"))
+		if !warns {
+			warning = Not(ContainElement(HaveField("Name", "pods-not-created")))
+		}
+		Expect(examine(ctx, ns).Set).To(warning)
+	},
+		Entry("after 10 minutes", 11*time.Minute, int32(0), true, SpecTimeout(timeout)),
+		Entry("but not while it may wait for a quota", 9*time.Minute, int32(0), false, SpecTimeout(timeout)),
+		Entry("and no long run", time.Hour, int32(1), false, SpecTimeout(timeout)),
+	)
 
 	It("have the warnings and hints of the check at apply as notes", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "notes")
