@@ -60,6 +60,26 @@ func TestAMajorityThatRefusesWritesIsNoQuorumUntilItsRepair(t *testing.T) {
 	})
 }
 
+// After a silence, the reply to a probe comes before the refusal of a take. The candidate looks at its
+// nodes between the two only at some delays.
+func TestAQuorumIsNotRegainedWhileTheFirstAttemptIsUnderWay(t *testing.T) {
+	for delay := time.Duration(0); delay < ttl/25; delay += ttl / 500 {
+		bubble(t, func(w *world) {
+			w.run("former").wantActive()
+			standby := w.run("standby")
+			for _, n := range standby.nodes {
+				n.Delay(func() time.Duration { return delay })
+			}
+			w.fill(true)
+			w.loseLeaseAndRecover()
+			time.Sleep(2 * ttl)
+			if n := standby.count(election.RedisQuorumRegained); n != 0 {
+				t.Errorf("with a delay of %v, the standby has regained the quorum %d times", delay, n)
+			}
+		})
+	}
+}
+
 func TestTheEventOfALostQuorumNamesARefusal(t *testing.T) {
 	bubble(t, func(w *world) {
 		w.fill(true)
