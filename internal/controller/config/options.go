@@ -67,7 +67,7 @@ func NewOptions() (*Options, *settings.Flags) {
 	f.Duration(&o.ReadInterval, 10*time.Second, settings.Flag{Name: "certificate-interval",
 		Allowed: "a duration from 100ms to 1m", Usage: "how often to read the certificate's Secret"})
 	f.Duration(&o.GracePeriod, time.Hour, settings.Flag{Name: "credentials-grace", Allowed: graceAllowed,
-		Usage: "how long a namespace keeps its credentials and ClusterRoles after its last Pod, " +
+		Usage: "how long a namespace keeps its credentials and ClusterRoles after its last use, " +
 			"and how long old passwords stay valid after a rotation"})
 	o.Logging.AddFlags(f)
 	return o, f

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,7 +18,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/admission/injection"
+	"github.com/podlease/podlease/internal/controller/paging"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -99,8 +103,8 @@ func copyKey(namespace, quorum string) types.NamespacedName {
 }
 
 // provideSecret writes the credentials of a quorum to a namespace whose Pods use it, or reports a
-// Secret that a user must create. If no Pod uses the quorum, it removes the credentials when the
-// grace period is over. It returns the rest of the grace period.
+// Secret that a user must create. If no Pod and no CronJob uses the quorum, it removes the credentials
+// when the grace period is over. It returns when to look again.
 func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string, pods []injectedPod) (time.Duration,
 	error) {
 	q := n.Quorums[quorum]
@@ -109,8 +113,16 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 	if !needsCredentials || copyIsSource {
 		return 0, nil
 	}
+	var again time.Duration
 	if len(pods) == 0 {
-		return n.removeSecret(ctx, namespace, quorum)
+		kept, err := n.keptForCronJob(ctx, namespace, quorum)
+		if err != nil {
+			return 0, err
+		}
+		again = n.grace.period // a watch of all CronJobs would cost too much memory
+		if !kept || again == 0 {
+			return n.removeSecret(ctx, namespace, quorum)
+		}
 	}
 
 	allowed, err := n.MayUse(ctx, namespace, quorum)
@@ -136,9 +148,27 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 
 	if missing, ok := errors.AsType[*MissingError](err); ok {
 		n.report(pods, missing)
-		return 0, nil
+		return again, nil
 	}
-	return n.reportRefusal(pods, 0, err)
+	return n.reportRefusal(pods, again, err)
+}
+
+// keptForCronJob reports whether a namespace has a Secret from the controller that a CronJob's next Pod
+// will mount. If the Secret came and went with the Pods, each run could get the event FailedMount.
+func (n *Namespaces) keptForCronJob(ctx context.Context, namespace, quorum string) (kept bool, err error) {
+	secret := &corev1.Secret{}
+	err = n.Quorums[quorum].Copies.Get(ctx, copyKey(namespace, quorum), secret)
+	if err == nil && secret.Labels[managedBy] == managedByValue {
+		err = paging.Each(ctx, n.Live, &batchv1.CronJobList{}, func(cron *batchv1.CronJob) error {
+			w, _ := advice.AsWorkload(cron)
+			kept = kept || (w.WantsSidecar() && podsettings.QuorumOf(w.Template.Annotations) == quorum)
+			return nil
+		}, client.InNamespace(namespace))
+	}
+	if client.IgnoreNotFound(err) != nil {
+		return false, fmt.Errorf("find the CronJobs of quorum %q in namespace %s: %w", quorum, namespace, err)
+	}
+	return kept, nil
 }
 
 // credentials returns the content of the quorum's Secret for a namespace. It returns nil if the

@@ -281,6 +281,9 @@ func soonest(a, b time.Duration) time.Duration {
 // report records an event with the missing object on each Pod that needs it. When a user creates
 // the object, a watch starts the next reconciliation.
 func (n *Namespaces) report(pods []injectedPod, missing *MissingError) {
+	if len(pods) == 0 {
+		return
+	}
 	for _, pod := range pods {
 		if !podview.Finished(pod.Pod) && pod.DeletionTimestamp == nil {
 			n.Events.Eventf(pod.Pod, nil, corev1.EventTypeWarning, "ObjectMissing", "Prepare",

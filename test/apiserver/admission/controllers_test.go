@@ -10,6 +10,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -350,6 +351,25 @@ var _ = Describe("The credentials and rights of a namespace", Serial, Ordered, f
 		Expect(dataOf(ctx, ns, "podlease-default")()).NotTo(BeEmpty())
 		Expect(accountsWithPods(ctx, ns)).To(ConsistOf("default"))
 		remove(ctx, first)
+		expectNothing(ctx, ns)
+	})
+
+	It("keep the Secret for the next run of a CronJob that keeps no Pod", func(ctx SpecContext) {
+		ns := namespace(ctx)
+		cron := &batchv1.CronJob{ObjectMeta: in(ns, "report"), Spec: batchv1.CronJobSpec{Schedule: "@daily"}}
+		template := templateWithMode("cron")
+		template.Spec.RestartPolicy = corev1.RestartPolicyNever
+		cron.Spec.JobTemplate.Spec.Template = template
+		Expect(objects.Create(ctx, cron)).To(Succeed())
+		run, other := admitted(ctx, ns, pod()), admitted(ctx, ns, pod("quorum", "copied", "lock", ns+"/other"))
+		for _, name := range []string{"podlease-default", "podlease-copied"} {
+			Eventually(dataOf(ctx, ns, name)).ShouldNot(BeEmpty())
+		}
+		remove(ctx, run)
+		remove(ctx, other)
+		Eventually(dataOf(ctx, ns, "podlease-copied")).Should(BeEmpty())
+		Consistently(dataOf(ctx, ns, "podlease-default")).WithTimeout(time.Second).ShouldNot(BeEmpty())
+		Expect(objects.Delete(ctx, cron)).To(Succeed())
 		expectNothing(ctx, ns)
 	})
 
