@@ -57,7 +57,9 @@ func (m *StateMachine) commandGoneBy() time.Duration {
 
 // commandLingers reports whether a command has outlasted the wait for it, as after StoppedActing. podlease
 // exec starts no new one meanwhile, so the candidate would be active without an app.
-func (m *StateMachine) commandLingers() bool { return m.phase == Standby && m.acts[Command] }
+func (m *StateMachine) commandLingers() bool {
+	return (m.phase == Releasing || m.phase == Standby) && m.acts[Command]
+}
 
 // appGoneBy returns when the app counts as stopped. In general that takes the whole stop budget,
 // even if a check finds the app stopped: a server closes its listener first, and may still write.

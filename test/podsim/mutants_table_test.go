@@ -47,7 +47,7 @@ func mutants() []mutant {
 			edit("internal/candidate/ending.go", `e.Deletion = DeletionLikely`, `e.Deletion = DeletionPossible`)},
 
 		{"a standby contends beside a process that hangs", noStart, in(worker, hangs),
-			edit(actorsFile, `return m.phase == Standby && m.acts[Command]`, `return false`)},
+			edit(actorsFile, `return (m.phase == Releasing || m.phase == Standby) && m.acts[Command]`, `return false`)},
 
 		// Kubernetes.
 		{"the restart rule spares a crash", overlap, in(restarts, crashes),
