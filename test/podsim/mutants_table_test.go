@@ -23,7 +23,7 @@ func mutants() []mutant {
 		{"a hand-over restarts no app", overlap, in(restarts, mixed),
 			edit(actorsFile,
 				`m.Unstopped() && !m.stepsDownOnDelete()`, `false`)},
-		{"a release follows a loss although the command lives", overlap, in(worker, mixed),
+		{"a release follows a loss although the command lives", overlap, in(worker, losses),
 			edit(actorsFile,
 				`if m.term.reportedStopped {
 		return 0

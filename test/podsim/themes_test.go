@@ -18,6 +18,7 @@ const (
 	crashes       theme = "crashes"
 	hangs         theme = "hangs"   // processes outlive SIGKILL
 	orphans       theme = "orphans" // they do so after their command has exited
+	losses        theme = "losses"  // the lease is lost while its keys still last
 )
 
 func (w *world) drawTheme() theme {
@@ -40,6 +41,7 @@ func (w *world) faultsOfTheme() []fault {
 		starts:        {"a trap in the next holder"},
 		hangs:         {"step down", "drain", "an operator ends the wait for a hung process", "the sidecar crashes"},
 		orphans:       {"the command exits"},
+		losses:        {"the lease ends early", "podlease exec freezes for long"},
 		connections: {
 			"step down", "connections are closed", "connections are refused", "the role moves to and fro",
 		},
