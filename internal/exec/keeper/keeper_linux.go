@@ -80,7 +80,8 @@ type keeper struct {
 
 	signaller
 
-	witness    int // see startWitness; 0 without a terminal
+	witness    int           // see startWitness; 0 without a terminal
+	workSeenAt time.Duration // see settleTime
 	suspended  bool
 	cpuLimited bool
 }

@@ -2,11 +2,13 @@ package keeper
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/base/processes"
@@ -14,16 +16,47 @@ import (
 
 // This file finds the work that a command leaves behind: see stopping.WorkWait.
 
-// workRuns also asks for the command's group, because /proc may be missing, or hide other users.
+// settleTime is how long the remaining processes may stay awake without a sign of work. Then they are busy daemons.
+const settleTime = 5 * time.Second
+
+// workRuns reports whether work may be left. A search proves the opposite only if all processes have slept
+// through it: a new filter may not have its pipe yet, and a shell moves its streams for each redirection.
 func (k *keeper) workRuns() bool {
-	all, group := k.processes(), int(k.status.PID)
+	all := k.processes()
 	k.endSleeps(all)
+	before := sleepCounts(all)
+	if k.seesWork(all) {
+		k.workSeenAt = boottime.Now()
+		return true
+	}
+	settling := k.status.Code == 0 && boottime.Now() < max(k.workSeenAt, k.status.EndedAt)+settleTime
+	return settling && (slices.ContainsFunc(all, isAwake) || !maps.Equal(before, sleepCounts(k.processes())))
+}
+
+// seesWork also asks for the command's group, because /proc may be missing, or hide other users.
+func (k *keeper) seesWork(all []int) bool {
+	group := int(k.status.PID)
 	groupIsSeen := slices.ContainsFunc(all, func(pid int) bool { return processes.GroupOf(pid) == group })
 	return slices.ContainsFunc(all, k.isWork) || !groupIsSeen && groupExists(group)
 }
 
-// idlers do no work as orphans. A watchdog leaves its sleep, and gpg-agent --daemon keeps the job's log.
-var idlers = []string{"sleep", "gpg-agent"}
+// isAwake is true for a process that runs, or waits only for a CPU or a disk.
+func isAwake(pid int) bool {
+	state, _, _ := strings.Cut(processes.Status(pid, "State"), " ")
+	return state == "R" || state == "D"
+}
+
+// sleepCounts returns how often each process has gone to sleep.
+func sleepCounts(pids []int) map[int]string {
+	counts := map[int]string{}
+	for _, pid := range pids {
+		counts[pid] = processes.Status(pid, "voluntary_ctxt_switches")
+	}
+	return counts
+}
+
+// idlers do no work as orphans. A watchdog leaves its sleep, and the agents can keep the job's log.
+var idlers = []string{"sleep", "gpg-agent", "ssh-agent"}
 
 // isWork is false for an idler, and for a daemon.
 func (k *keeper) isWork(pid int) bool {
@@ -40,20 +73,17 @@ func (k *keeper) isWork(pid int) bool {
 func isOrphan(pid int) bool { return processes.Status(pid, "PPid") == strconv.Itoa(os.Getpid()) }
 
 // keepsStream reports whether a process reads a pipe, like a filter, or has one of the job's standard
-// streams. /dev/null and a terminal do not count. The kernel hides the files of a process like ssh-agent
-// from other processes, so it has none.
+// streams under any number. /dev/null and a terminal do not count.
 func keepsStream(pid int) bool {
-	for fd := range 3 {
-		file, err := os.Stat(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
-		if err != nil || file.Mode()&os.ModeCharDevice != 0 {
-			continue
-		}
-		isSame := func(stream *os.File) bool {
-			own, err := stream.Stat()
-			return err == nil && os.SameFile(file, own)
-		}
-		readsPipe := fd == 0 && file.Mode()&os.ModeNamedPipe != 0
-		if readsPipe || slices.ContainsFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, isSame) {
+	input, err := os.Stat(fmt.Sprintf("/proc/%d/fd/0", pid))
+	if err == nil && input.Mode()&os.ModeNamedPipe != 0 {
+		return true
+	}
+	files := slices.Collect(maps.Values(processes.OpenFiles(pid)))
+	own := processes.OpenFiles(os.Getpid())
+	for fd, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
+		info, err := stream.Stat()
+		if err == nil && info.Mode()&os.ModeCharDevice == 0 && slices.Contains(files, own[fd]) {
 			return true
 		}
 	}
@@ -64,7 +94,7 @@ func keepsStream(pid int) bool {
 func (k *keeper) cutWork() {
 	var names []string
 	for _, pid := range k.processes() {
-		if k.isWork(pid) {
+		if k.isWork(pid) || isAwake(pid) {
 			names = append(names, processes.Status(pid, "Name"))
 		}
 	}

@@ -34,7 +34,18 @@ var _ = Describe("A process that outlives its script", func() {
 			`exec > >(cat); (sleep 600; kill $$) & sleep 0.2; kill $!; echo whole`, SpecTimeout(behaviour.Timeout)),
 		Entry("as a filter in another session, as under su -c", "setsid", "--wait", "bash", "-c",
 			`exec 3>&1 >/dev/null 2>&1; echo whole > >(sleep 1.5; cat >&3)`, SpecTimeout(behaviour.Timeout)),
+		Entry("in another session, while its shell has put the job's streams aside", "setsid", "--wait", "bash", "-c",
+			`({ sleep 1.5; } >/dev/null 2>&1; echo whole) & sleep 0.3`, SpecTimeout(behaviour.Timeout)),
 	)
+
+	It("is not taken for a daemon before it has set up its streams", func(ctx SpecContext) {
+		// The loop stands for a new process that waits for CPU time.
+		script := `exec >/dev/null 2>&1; (for i in {1..30000}; do :; done; echo whole | (sleep 1.5; cat >"$0")) &`
+		result := newLockDir().file("result")
+		code, _, stderr := run(ctx, contend("me", nodes(1)), "setsid", "--wait", "bash", "-c", script, result)
+		Expect(code).To(BeZero(), stderr)
+		Expect(os.ReadFile(result)).To(BeEquivalentTo("whole\n"))
+	}, SpecTimeout(behaviour.Timeout))
 
 	type cutter = func(*command, *redistest.Server)
 	DescribeTable("fails the run if its work is cut", func(ctx SpecContext, why string, cut cutter) {
@@ -75,7 +86,10 @@ var _ = Describe("A process that outlives its script", func() {
 		Entry("if it is a watchdog's sleep", nil, "", `(sleep 600; kill $$) & sleep 0.2; kill $!`,
 			SpecTimeout(behaviour.Timeout)),
 		Entry("if it is a daemon", nil, "", `setsid tail -f /dev/null >/dev/null 2>&1 &`, SpecTimeout(behaviour.Timeout)),
-		Entry("if it is ssh-agent", nil, "ssh-agent", `ssh-agent -a "$LOG.socket"`, SpecTimeout(behaviour.Timeout)),
+		Entry("if it is a daemon that never sleeps", nil, "", `setsid yes >/dev/null 2>&1 &`,
+			SpecTimeout(behaviour.Timeout)),
+		Entry("if it is ssh-agent, even with a copy of the job's log", nil, "ssh-agent", `ssh-agent -a "$LOG.socket" 3>&2`,
+			SpecTimeout(behaviour.Timeout)),
 		Entry("if it is gpg-agent", nil, "gpg-agent", `gpg-agent --homedir "${LOG%/*}" --daemon`,
 			SpecTimeout(behaviour.Timeout)),
 		Entry("in a container's own command", []string{"env", podVariable}, "", `tail -f /dev/null &`,
