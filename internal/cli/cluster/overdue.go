@@ -7,6 +7,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -49,13 +50,15 @@ func StartsOrEnds(pod *corev1.Pod) bool {
 	return (pod.Status.Phase == corev1.PodPending || stall.Failed) && IsNew(pod)
 }
 
-// firstPodIsOverdue reports whether a Job has never had a Pod, although a healthy quota would have had
-// room by now. A Job's status names no refusal.
-func firstPodIsOverdue(job *batchv1.Job) bool {
+// nextPodIsOverdue reports whether a Job has had no Pod for longer than a healthy quota or its longest back-off
+// need. A Job's status names no refusal, and has no time for a Pod's end, so the Job's last change stands for that.
+func nextPodIsOverdue(job *batchv1.Job) bool {
+	isRecent := func(at *metav1.Time) bool { return at != nil && time.Since(at.Time) <= ProgressDeadline+reactionTime }
+	changed := slices.ContainsFunc(job.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return isRecent(e.Time) })
 	s := job.Status
 	wantsPods := job.Spec.Parallelism == nil || *job.Spec.Parallelism > 0
-	pods := s.Active + s.Succeeded + s.Failed + *cmp.Or(s.Terminating, new(int32))
-	return wantsPods && pods == 0 && s.StartTime != nil && time.Since(s.StartTime.Time) > ProgressDeadline
+	pods := s.Active + *cmp.Or(s.Terminating, new(int32))
+	return wantsPods && pods == 0 && s.StartTime != nil && !isRecent(s.StartTime) && !changed
 }
 
 // endOf returns the end of the grace period of a Pod that is deleted, or has done its job. It is zero

@@ -45,8 +45,8 @@ func (c *Cluster) Workloads(ctx context.Context, namespace string) (found []advi
 			} else {
 				found = append(found, w)
 			}
-			if w.Job != nil && firstPodIsOverdue(w.Job) {
-				failures[edited] = fmt.Sprintf("Job %s has waited for its first Pod for over %.0f minutes, "+
+			if w.Job != nil && nextPodIsOverdue(w.Job) {
+				failures[edited] = fmt.Sprintf("Job %s has had no Pod for over %.0f minutes, "+
 					"and its event FailedCreate says why", w.Name, ProgressDeadline.Minutes())
 			}
 		}

@@ -200,8 +200,10 @@ var _ = Describe("The findings of podlease doctor", func() {
 			To(says("warning", "ResourceQuota web has 32Mi", "podlease.io/memory", "containers-do-not-fit"))
 	}, SpecTimeout(timeout))
 
-	DescribeTable("have a run that gets no Pod", func(ctx SpecContext, waited time.Duration, pods int32, warns bool) {
-		ns := newNamespace(ctx, fmt.Sprintf("no-pod-%v-%d", waited, pods))
+	DescribeTable("have a run that gets no Pod", func(
+		ctx SpecContext, waited time.Duration, s batchv1.JobStatus, warns bool,
+	) {
+		ns := newNamespace(ctx, fmt.Sprintf("no-pod-%v-%d-%d", waited, s.Active, s.Failed))
 		createObject(ctx, ns, batch, "cronjobs", `{schedule: "@daily", jobTemplate: {spec: {template: {`+
 			`metadata: {annotations: {podlease.io/mode: cron}}, spec: {restartPolicy: Never, containers: [`+app+`]}}}}}`)
 		cron, err := admin.BatchV1().CronJobs(ns).Get(ctx, "web", metav1.GetOptions{})
@@ -213,18 +215,27 @@ var _ = Describe("The findings of podlease doctor", func() {
 		}}, metav1.CreateOptions{})
 		Expect(err).NotTo(HaveOccurred())
 		DeferCleanup(jobs.Delete, job.Name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
-		job.Status = batchv1.JobStatus{StartTime: &metav1.Time{Time: time.Now().Add(-waited)}, Active: pods}
-		Expect(jobs.UpdateStatus(ctx, job, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
+		job.Status = s
+		job.Status.StartTime = &metav1.Time{Time: time.Now().Add(-2 * time.Hour)}
+		job, err = jobs.UpdateStatus(ctx, job, metav1.UpdateOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		for i := range job.ManagedFields {
+			job.ManagedFields[i].Manager = "earlier" // the API server ignores a change of the time alone
+			job.ManagedFields[i].Time = &metav1.Time{Time: time.Now().Add(-waited)}
+		}
+		Expect(jobs.Update(ctx, job, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
 
-		warning := ContainElement(says("warning", "Job web-1 has waited for its first Pod", "fix", "webhook-refuses-a-pod"))
+		warning := ContainElement(says("warning", "Job web-1 has had no Pod", "fix", "webhook-refuses-a-pod"))
 		if !warns {
 			warning = Not(ContainElement(HaveField("Name", "pods-not-created")))
 		}
 		Expect(examine(ctx, ns).Set).To(warning)
 	},
-		Entry("after 10 minutes", 11*time.Minute, int32(0), true, SpecTimeout(timeout)),
-		Entry("but not while it may wait for a quota", 9*time.Minute, int32(0), false, SpecTimeout(timeout)),
-		Entry("and no long run", time.Hour, int32(1), false, SpecTimeout(timeout)),
+		Entry("after 10 minutes", 11*time.Minute, batchv1.JobStatus{}, true, SpecTimeout(timeout)),
+		Entry("for its retry", 11*time.Minute, batchv1.JobStatus{Failed: 1}, true, SpecTimeout(timeout)),
+		Entry("but not while it may wait for a quota, or after an eviction that it does not count",
+			9*time.Minute, batchv1.JobStatus{}, false, SpecTimeout(timeout)),
+		Entry("and no long run", time.Hour, batchv1.JobStatus{Active: 1}, false, SpecTimeout(timeout)),
 	)
 
 	It("have the warnings and hints of the check at apply as notes", func(ctx SpecContext) {
