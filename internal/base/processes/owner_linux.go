@@ -7,36 +7,41 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
 // RetryAsOwner makes a system call that acts on a process. If the kernel refuses it, RetryAsOwner
-// repeats it as that process's user. A hardened container often lacks CAP_KILL, but if its command
-// could change the user, this program can too.
+// repeats it as that process's user. A hardened container often lacks CAP_KILL or CAP_SYS_PTRACE,
+// but if its command could change the user, this program can too.
 //
 // Do not call it concurrently: all threads share the dumpable flag, which it restores.
 func RetryAsOwner(pid int, call func() error) error {
 	refused := call()
-	if !errors.Is(refused, syscall.EPERM) || !Visible() {
+	if !errors.Is(refused, os.ErrPermission) || !Visible() {
 		return refused
 	}
-	realUser, _, _ := strings.Cut(Status(pid, "Uid"), "\t")
-	owner, err := strconv.Atoi(realUser)
+	owner, err := realID(pid, "Uid")
 	if err != nil {
 		return refused
 	}
 
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	before := currentThread()
+	defer currentThread().restore()
+	if group, err := realID(pid, "Gid"); err == nil {
+		_ = unix.Setfsgid(group) // only /proc compares it
+	}
 	if setThreadUser(owner) != nil {
 		return refused
 	}
-	defer before.restore()
 	return call()
+}
+
+func realID(pid int, name string) (int, error) {
+	id, _, _ := strings.Cut(Status(pid, name), "\t")
+	return strconv.Atoi(id)
 }
 
 // thread has the effective user of a thread, and the settings that the kernel clears when that user
@@ -60,9 +65,10 @@ func currentThread() thread {
 func (t thread) restore() {
 	// The saved user is unchanged, so the kernel allows this. Otherwise the next command could start as
 	// the wrong user.
-	if err := setThreadUser(t.user); err != nil {
+	if err := setThreadUser(t.user); err != nil && os.Geteuid() != t.user {
 		panic(fmt.Sprintf("return to user %d: %v", t.user, err))
 	}
+	_ = unix.Setfsgid(os.Getegid())
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, uintptr(t.dumpable), 0, 0, 0)
 	_ = unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(t.deathSignal), 0, 0, 0)
 }

@@ -184,8 +184,8 @@ func (m *StateMachine) failCutWork(result Result) {
 		outcome, why = Failed, "after a minute"
 	}
 	text := fmt.Sprintf("the command has left work that had not finished %s (processes: %s), so the run has failed: "+
-		"let the command wait for that work; start a daemon with setsid, redirect its three standard streams, "+
-		"and close its copies of them, as with 3>&-",
+		"let the command wait for that work; end a daemon, or start it with setsid, "+
+		"redirect its three standard streams, and close its copies of them, as with 3>&-",
 		why, cmp.Or(result.WorkNames, "they have ended"))
 	m.report(outcome, &Effect{Kind: Exit, Err: &exit.Error{Code: exit.Other, Text: text}})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/boottime"
 	"github.com/podlease/podlease/internal/base/processes"
+	"github.com/podlease/podlease/internal/exec/stopping"
 )
 
 // This file finds the work that a command leaves behind: see stopping.WorkWait.
@@ -75,11 +76,16 @@ func isOrphan(pid int) bool { return processes.Status(pid, "PPid") == strconv.It
 // keepsStream reports whether a process reads a pipe, like a filter, or has one of the job's standard
 // streams under any number. /dev/null and a terminal do not count.
 func keepsStream(pid int) bool {
-	input, err := os.Stat(fmt.Sprintf("/proc/%d/fd/0", pid))
-	if err == nil && input.Mode()&os.ModeNamedPipe != 0 {
+	var input os.FileInfo
+	var files []string
+	_ = processes.RetryAsOwner(pid, func() (err error) {
+		input, err = os.Stat(fmt.Sprintf("/proc/%d/fd/0", pid))
+		files = slices.Collect(maps.Values(processes.OpenFiles(pid)))
+		return err
+	})
+	if input != nil && input.Mode()&os.ModeNamedPipe != 0 {
 		return true
 	}
-	files := slices.Collect(maps.Values(processes.OpenFiles(pid)))
 	own := processes.OpenFiles(os.Getpid())
 	for fd, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
 		info, err := stream.Stat()
@@ -103,13 +109,24 @@ func (k *keeper) cutWork() {
 	k.status.WorkNames = newLogText(strings.Join(slices.Compact(names), " "))
 }
 
-// endSleeps ends each orphaned sleep. It may keep the input of a filter open, which would then never finish.
+// endSleeps ends each orphaned sleep that may outlast the wait. It may keep the input of a filter open, which would
+// then never finish. A shorter one may give a client time for a reply, as in "(echo QUIT; sleep 3) | nc host &".
 func (k *keeper) endSleeps(pids []int) {
 	for _, pid := range pids {
-		if pid != k.witness && isOrphan(pid) && processes.Status(pid, "Name") == "sleep" {
+		if pid == k.witness || !isOrphan(pid) || processes.Status(pid, "Name") != "sleep" {
+			continue
+		}
+		if k.status.Code != 0 || !isAwake(pid) && sleepsLong(pid) { // a new process has its name before its arguments
 			k.signalProcess(pid, syscall.SIGTERM)
 		}
 	}
+}
+
+func sleepsLong(pid int) bool {
+	arguments, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have exited
+	_, length, _ := strings.Cut(string(arguments), "\x00")
+	seconds, err := strconv.ParseFloat(strings.TrimRight(length, "s\x00"), 64) // each other unit is long
+	return err != nil || seconds > stopping.WorkWait.Seconds()/2
 }
 
 // orphanEnded notices a signal that has killed a part of the work, such as a SIGHUP. It leaves out the

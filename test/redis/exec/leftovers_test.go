@@ -32,6 +32,8 @@ var _ = Describe("A process that outlives its script", func() {
 		Entry("as a filter", "bash", "-c", `echo whole > >(sleep 1.5; cat)`, SpecTimeout(behaviour.Timeout)),
 		Entry("as a filter whose input a watchdog's sleep keeps open", "bash", "-c",
 			`exec > >(cat); (sleep 600; kill $$) & sleep 0.2; kill $!; echo whole`, SpecTimeout(behaviour.Timeout)),
+		Entry("as a client whose input a short sleep keeps open until the reply", "bash", "-c",
+			`sleep 3 | (read -t 1; (($? > 128)) && echo whole) &`, SpecTimeout(behaviour.Timeout)),
 		Entry("as a filter in another session, as under su -c", "setsid", "--wait", "bash", "-c",
 			`exec 3>&1 >/dev/null 2>&1; echo whole > >(sleep 1.5; cat >&3)`, SpecTimeout(behaviour.Timeout)),
 		Entry("in another session, while its shell has put the job's streams aside", "setsid", "--wait", "bash", "-c",
@@ -45,6 +47,15 @@ var _ = Describe("A process that outlives its script", func() {
 		code, _, stderr := run(ctx, contend("me", nodes(1)), "setsid", "--wait", "bash", "-c", script, result)
 		Expect(code).To(BeZero(), stderr)
 		Expect(os.ReadFile(result)).To(BeEquivalentTo("whole\n"))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("finishes as another user, also if root may not read that user's files", func(ctx SpecContext) {
+		needOtherUser()
+		script := `setsid setpriv --reuid=65534 --regid=65534 --clear-groups sh -c 'sleep 1.5; echo whole' &`
+		c := newLockDir().startIn([]string{"setpriv", "--bounding-set=-sys_ptrace"}, "job", script,
+			contend("me", nodes(1))...)
+		c.expectExitCode(ctx, 0)
+		Expect(c.Output()).To(ContainSubstring("whole\n"))
 	}, SpecTimeout(behaviour.Timeout))
 
 	type cutter = func(*command, *redistest.Server)
