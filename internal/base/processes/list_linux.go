@@ -108,6 +108,12 @@ func Status(pid int, name string) string {
 	return value
 }
 
+// State returns the letter that ps shows for a process or a thread. It is empty after an exit.
+func State(pid int) string {
+	letter, _, _ := strings.Cut(Status(pid, "State"), " ")
+	return letter
+}
+
 // Pending reports whether a process has got a signal, and has not handled it yet.
 func Pending(pid int, sig syscall.Signal) bool {
 	pending, _ := strconv.ParseUint(Status(pid, "ShdPnd"), 16, 64)
@@ -127,11 +133,10 @@ func Threads(pid int) []int { return numbersIn(fmt.Sprintf("/proc/%d/task", pid)
 
 // OpenFiles returns the kernel's name for the file of each descriptor. It touches no file, so storage that hangs
 // does not block it. The kernel hides the files of some processes, which then have none.
-func OpenFiles(pid int) map[int]string {
-	files := map[int]string{}
+func OpenFiles(pid int) (files []string) {
 	for _, fd := range numbersIn(fmt.Sprintf("/proc/%d/fd", pid)) {
 		if name, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd)); err == nil { // it may be closed by now
-			files[fd] = name
+			files = append(files, name)
 		}
 	}
 	return files

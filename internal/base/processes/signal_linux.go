@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -107,7 +106,7 @@ func Dying(pid int) bool {
 	}
 	runs := func(thread int) bool {
 		hasMemory := Status(thread, "VmSize") != "" // a thread gives that up early in its exit
-		return hasMemory && !strings.HasPrefix(Status(thread, "State"), "Z")
+		return hasMemory && State(thread) != "Z"
 	}
 	return Pending(pid, syscall.SIGKILL) || !slices.ContainsFunc(threads, runs)
 }
@@ -116,8 +115,7 @@ func Dying(pid int) bool {
 // does a process that only needs CPU time.
 func Sleeps(pid int) bool {
 	waits := func(thread int) bool {
-		state, _, _ := strings.Cut(Status(thread, "State"), " ")
-		return !slices.Contains([]string{"", "R", "X", "Z"}, state)
+		return !slices.Contains([]string{"", "R", "X", "Z"}, State(thread))
 	}
 	return slices.ContainsFunc(Threads(pid), waits)
 }

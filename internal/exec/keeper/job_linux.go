@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/podlease/podlease/internal/base/processes"
@@ -133,7 +132,7 @@ func (j *job) check(t *tree) {
 	j.passOn(t)
 	childStopped := func(pid int) bool {
 		childInGroup := pid != t.group() && processes.GroupOf(pid) == t.group()
-		return childInGroup && strings.HasPrefix(processes.Status(pid, "State"), "T")
+		return childInGroup && processes.State(pid) == "T"
 	}
 	childWaits := func() bool { return j.guardHasTerminal() && slices.ContainsFunc(t.processes(), childStopped) }
 	if t.suspended || childWaits() {

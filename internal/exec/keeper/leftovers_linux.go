@@ -43,7 +43,7 @@ func (k *keeper) seesWork(all []int) bool {
 
 // isAwake is true for a process that runs, or waits only for a CPU or a disk.
 func isAwake(pid int) bool {
-	state, _, _ := strings.Cut(processes.Status(pid, "State"), " ")
+	state := processes.State(pid)
 	return state == "R" || state == "D"
 }
 
@@ -80,16 +80,16 @@ func keepsStream(pid int) bool {
 	var files []string
 	_ = processes.RetryAsOwner(pid, func() (err error) {
 		input, err = os.Stat(fmt.Sprintf("/proc/%d/fd/0", pid))
-		files = slices.Collect(maps.Values(processes.OpenFiles(pid)))
+		files = processes.OpenFiles(pid)
 		return err
 	})
 	if input != nil && input.Mode()&os.ModeNamedPipe != 0 {
 		return true
 	}
-	own := processes.OpenFiles(os.Getpid())
 	for fd, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
+		name, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd)) // no file has an empty name
 		info, err := stream.Stat()
-		if err == nil && info.Mode()&os.ModeCharDevice == 0 && slices.Contains(files, own[fd]) {
+		if err == nil && info.Mode()&os.ModeCharDevice == 0 && slices.Contains(files, name) {
 			return true
 		}
 	}

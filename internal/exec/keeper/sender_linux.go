@@ -3,7 +3,6 @@ package keeper
 import (
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -38,7 +37,7 @@ func groupStops(sig syscall.Signal) bool {
 		return pid == os.Getpid() || processes.GroupOf(pid) != syscall.Getpgrp()
 	})
 	stops := func(pid int) bool {
-		return processes.Pending(pid, sig) || strings.HasPrefix(processes.Status(pid, "State"), "T")
+		return processes.Pending(pid, sig) || processes.State(pid) == "T"
 	}
 	for i := 0; i < stopChecks && len(others) > 0; i++ {
 		if slices.ContainsFunc(others, stops) {

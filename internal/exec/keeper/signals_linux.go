@@ -3,7 +3,6 @@ package keeper
 import (
 	"os"
 	"slices"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -152,7 +151,7 @@ func (k *keeper) signalRest() {
 func (k *keeper) signalOrphans() time.Duration {
 	orphaned := map[int]bool{}
 	for _, pid := range k.withoutTERM {
-		if processes.Status(pid, "PPid") == strconv.Itoa(os.Getpid()) {
+		if isOrphan(pid) {
 			orphaned[processes.GroupOf(pid)] = true
 		}
 	}
