@@ -119,10 +119,10 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 		if err != nil {
 			return 0, err
 		}
-		again = n.grace.period // a watch of all CronJobs would cost too much memory
-		if !kept || again == 0 {
+		if !kept {
 			return n.removeSecret(ctx, namespace, quorum)
 		}
+		again = n.grace.period // a watch of all CronJobs would cost too much memory
 	}
 
 	allowed, err := n.MayUse(ctx, namespace, quorum)
@@ -156,19 +156,35 @@ func (n *Namespaces) provideSecret(ctx context.Context, namespace, quorum string
 // keptForCronJob reports whether a namespace has a Secret from the controller that a CronJob's next Pod
 // will mount. If the Secret came and went with the Pods, each run could get the event FailedMount.
 func (n *Namespaces) keptForCronJob(ctx context.Context, namespace, quorum string) (kept bool, err error) {
-	secret := &corev1.Secret{}
-	err = n.Quorums[quorum].Copies.Get(ctx, copyKey(namespace, quorum), secret)
-	if err == nil && secret.Labels[managedBy] == managedByValue {
-		err = paging.Each(ctx, n.Live, &batchv1.CronJobList{}, func(cron *batchv1.CronJob) error {
-			w, _ := advice.AsWorkload(cron)
-			kept = kept || (w.WantsSidecar() && podsettings.QuorumOf(w.Template.Annotations) == quorum)
-			return nil
-		}, client.InNamespace(namespace))
+	if n.grace.period == 0 { // nothing would look again
+		return false, nil
 	}
+	secret, err := n.Quorums[quorum].ownSecret(ctx, copyKey(namespace, quorum))
+	if secret == nil {
+		return false, err
+	}
+	err = paging.Each(ctx, n.Live, &batchv1.CronJobList{}, func(cron *batchv1.CronJob) error {
+		w, _ := advice.AsWorkload(cron)
+		kept = kept || (w.WantsSidecar() && podsettings.QuorumOf(w.Template.Annotations) == quorum)
+		return nil
+	}, client.InNamespace(namespace))
 	if client.IgnoreNotFound(err) != nil {
 		return false, fmt.Errorf("find the CronJobs of quorum %q in namespace %s: %w", quorum, namespace, err)
 	}
 	return kept, nil
+}
+
+// ownSecret returns nil unless the Secret exists, and the controller has created it.
+func (q QuorumAccess) ownSecret(ctx context.Context, key types.NamespacedName) (own *corev1.Secret, err error) {
+	secret := &corev1.Secret{}
+	err = q.Copies.Get(ctx, key, secret)
+	if client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read Secret %s: %w", key, err)
+	}
+	if secret.Labels[managedBy] == managedByValue {
+		own = secret
+	}
+	return own, nil
 }
 
 // credentials returns the content of the quorum's Secret for a namespace. It returns nil if the
@@ -229,13 +245,12 @@ func (n *Namespaces) writeSecret(ctx context.Context, namespace, quorum string) 
 func (n *Namespaces) removeSecret(ctx context.Context, namespace, quorum string) (time.Duration, error) {
 	q := n.Quorums[quorum]
 	key := copyKey(namespace, quorum)
-	current := &corev1.Secret{}
-	err := q.Copies.Get(ctx, key, current)
-	if client.IgnoreNotFound(err) != nil {
-		return 0, fmt.Errorf("read Secret %s: %w", key, err)
+	current, err := q.ownSecret(ctx, key)
+	if err != nil {
+		return 0, err
 	}
 
-	hasOwnSecret := err == nil && current.Labels[managedBy] == managedByValue
+	hasOwnSecret := current != nil
 	hasCredentials := hasOwnSecret || (q.Users != nil && q.Users.Has(namespace))
 	if !hasCredentials {
 		n.grace.used(key.String()) // there is nothing to remove, so no grace period runs
