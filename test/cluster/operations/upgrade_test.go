@@ -73,12 +73,6 @@ func (r *run) upgradeAndReturn(today *cluster, flags ...string) {
 	}
 	r.Expect(r.redisFlags()).To(And(ContainSubstring("rediss://"), Not(ContainSubstring(":6379"))))
 
-	// The release's Redis has no TLS, so the sidecars must leave that port before a rollback.
-	r.changeAndRestart(func() {
-		r.log("helm upgrade with deferTLS")
-		r.Expect(today.upgrade(r.t.Context(), "--wait", "--set=quorumDefaults.deferTLS=true")).To(Succeed())
-		r.awaitOldControllers()
-	})
 	r.changeAndRestart(func() {
 		r.log("helm rollback")
 		r.must("", "helm", "rollback", "podlease", released, "--namespace", system, "--wait", "--timeout=10m")
@@ -140,14 +134,6 @@ func (r *run) spareStandby(w workload) corev1.Pod {
 	})
 	r.Expect(i).NotTo(Equal(-1), "the scheduler has put all standbys on one machine")
 	return pods[i]
-}
-
-// awaitOldControllers returns when no deleted controller can inject its settings.
-func (r *run) awaitOldControllers() {
-	r.Eventually(func() (string, error) {
-		return testcluster.Run(r.t.Context(), "", "kubectl", "get", "pods", "--namespace", system,
-			"--selector=app.kubernetes.io/component=controller", "--output=jsonpath={..deletionTimestamp}")
-	}).WithTimeout(time.Minute).WithPolling(time.Second).Should(BeEmpty())
 }
 
 // redisFlags returns the Redis addresses of the running workloads.
