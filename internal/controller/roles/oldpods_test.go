@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/controller/conflicts"
+	"github.com/podlease/podlease/internal/controller/oldpods"
 	"github.com/podlease/podlease/internal/pod/annotations"
 )
 
@@ -14,15 +15,15 @@ const forOldPod = `{"oldPod":"old"}`
 func TestOnlyADecisionEndsTheWaitForAnOldPod(t *testing.T) {
 	const next = `{"oldPod":"next"}`
 	for name, c := range map[string]struct {
-		waits conflicts.Waits
+		waits oldpods.Waits
 		rival bool
 		want  string
 	}{
 		"the API server has not answered":    {want: forOldPod},
 		"the same, beside other Redis nodes": {rival: true, want: forOldPod},
-		"another old Pod is left":            {waits: conflicts.Waits{"uid-a": next}, rival: true, want: next},
-		"only other Redis nodes are left":    {waits: conflicts.Waits{"uid-a": ""}, rival: true, want: "shop/b"},
-		"the last old Pod has ended":         {waits: conflicts.Waits{"uid-a": ""}},
+		"another old Pod is left":            {waits: oldpods.Waits{"uid-a": {Name: "next"}}, rival: true, want: next},
+		"only other Redis nodes are left":    {waits: oldpods.Waits{"uid-a": {}}, rival: true, want: "shop/b"},
+		"the last old Pod has ended":         {waits: oldpods.Waits{"uid-a": {}}},
 	} {
 		pod := podNamed("a", annotated(annotations.Conflict, forOldPod))
 		s := situation{pods: cached(t, pod), waits: c.waits}
@@ -42,7 +43,7 @@ func TestTheControllerNudgesTheKubeletAfterAResume(t *testing.T) {
 	start := time.Unix(1000, 0)
 	var changes []time.Duration
 	for now := start; len(changes) < 20; {
-		s := situation{pods: cached(t, pod), waits: conflicts.Waits{pod.UID: ""}, now: now}
+		s := situation{pods: cached(t, pod), waits: oldpods.Waits{pod.UID: {}}, now: now}
 		if patch := s.writes()[0].whole().annotations; len(patch) > 0 {
 			applyTo(pod, patch)
 			changes = append(changes, now.Sub(start)/time.Second)

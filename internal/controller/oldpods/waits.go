@@ -1,4 +1,7 @@
-package conflicts
+// Package oldpods handles the Pods that work although the lease of their workload does not stop them
+// (rule 29 in docs/architecture.md). New Pods wait for them, and those that have missed the webhook are
+// replaced.
+package oldpods
 
 import (
 	"cmp"
@@ -16,21 +19,25 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/podlease/podlease/internal/controller/conflicts"
 	"github.com/podlease/podlease/internal/controller/paging"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
-// This file finds the old Pod for which a Pod must wait (rule 29 in docs/architecture.md).
+// Finder finds the old Pod for which a Pod must wait.
+type Finder struct {
+	// Cached has the injected Pods, indexed by [conflicts.IndexPods]. Live reads from the API server.
+	Cached, Live client.Reader
+}
 
-// Waits has, by Pod, the value of podlease.io/conflict with which it waits. It is empty for a Pod that
-// may contend.
-type Waits map[types.UID]string
+// Waits has, by Pod, what it waits for. That is a zero value for a Pod that may contend.
+type Waits map[types.UID]annotations.OldPod
 
 // Waits decides for Pods of one namespace, which are new or wait already. It reads each revision's
 // surroundings once. After an error, the result lacks the Pods for which it has no answer.
-func (c Checker) Waits(ctx context.Context, pods ...*corev1.Pod) (Waits, error) {
+func (f Finder) Waits(ctx context.Context, pods ...*corev1.Pod) (Waits, error) {
 	type origin struct{ kind, workload, revision string }
 	groups := map[origin][]*corev1.Pod{}
 	for _, pod := range pods {
@@ -41,19 +48,20 @@ func (c Checker) Waits(ctx context.Context, pods ...*corev1.Pod) (Waits, error) 
 	waits := Waits{}
 	var errs []error
 	for o, pods := range groups {
-		found, err := c.survey(ctx, pods[0])
+		found, err := f.survey(ctx, pods[0])
 		if err != nil {
 			errs = append(errs, fmt.Errorf("look for old Pods of %s: %w", o.workload, err))
 			continue
 		}
 		for _, pod := range pods {
-			waits[pod.UID] = encode(found.obstacle(pod))
+			waits[pod.UID] = found.obstacle(pod)
 		}
 	}
 	return waits, errors.Join(errs...)
 }
 
-func encode(old annotations.OldPod) string {
+// Encode returns the value of podlease.io/conflict for a wait. It is empty for a zero value.
+func Encode(old annotations.OldPod) string {
 	if !old.Exists() {
 		return ""
 	}
@@ -78,17 +86,17 @@ type oldPod struct {
 func (o oldPod) serves() bool { return !o.deleted && (o.Lock != "" || o.Address != "") }
 
 // survey reads the sets before the Pods. A set that wants no Pod, and has seen that, adds none later.
-func (c Checker) survey(ctx context.Context, pod *corev1.Pod) (s survey, err error) {
-	w, err := readWorkload(ctx, c.Live, pod)
+func (f Finder) survey(ctx context.Context, pod *corev1.Pod) (s survey, err error) {
+	w, err := readWorkload(ctx, f.Live, pod)
 	switch {
 	case err != nil:
 		return s, err
 	case w == nil:
-		return c.surveyNamed(ctx, pod)
+		return f.surveyNamed(ctx, pod)
 	}
 	s.sets = w.oldSets
 
-	selector, err := c.narrow(ctx, w.otherRevisions, pod)
+	selector, err := f.narrow(ctx, w.otherRevisions, pod)
 	if err != nil {
 		return s, err
 	}
@@ -96,7 +104,7 @@ func (c Checker) survey(ctx context.Context, pod *corev1.Pod) (s survey, err err
 		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodSucceeded)),
 		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodFailed)))
 	enough := errors.New("no other Pod can change the decision")
-	err = paging.Each(ctx, c.Live, &corev1.PodList{}, func(other *corev1.Pod) error {
+	err = paging.Each(ctx, f.Live, &corev1.PodList{}, func(other *corev1.Pod) error {
 		if !w.owns(other) || !escapes(other, pod) {
 			return nil
 		}
@@ -116,10 +124,10 @@ func (c Checker) survey(ctx context.Context, pod *corev1.Pod) (s survey, err err
 
 // narrow leaves out the Pods of the same lock, unless the cache knows one that escapes. So the API
 // server returns no Pod in an ordinary rollout.
-func (c Checker) narrow(ctx context.Context, selector labels.Selector, pod *corev1.Pod) (labels.Selector, error) {
+func (f Finder) narrow(ctx context.Context, selector labels.Selector, pod *corev1.Pod) (labels.Selector, error) {
 	// A Pod whose sidecar another injector has removed keeps the lock's label, but has no lock.
 	for _, lock := range []nodelist.Lock{nodelist.LockOf(pod), {Namespace: pod.Namespace}} {
-		cached, err := PodsOf(ctx, c.Cached, lock)
+		cached, err := conflicts.PodsOf(ctx, f.Cached, lock)
 		if err != nil || slices.ContainsFunc(cached, func(other *corev1.Pod) bool { return escapes(other, pod) }) {
 			return selector, err
 		}
@@ -134,13 +142,13 @@ func (c Checker) narrow(ctx context.Context, selector labels.Selector, pod *core
 
 // surveyNamed is for a Pod without a workload, as while a user replaces a StatefulSet with
 // --cascade=orphan. Such a Pod keeps waiting for the Pod that it names.
-func (c Checker) surveyNamed(ctx context.Context, pod *corev1.Pod) (s survey, err error) {
+func (f Finder) surveyNamed(ctx context.Context, pod *corev1.Pod) (s survey, err error) {
 	named, _ := podview.WaitsFor(pod)
 	if named.Name == "" || len(content.IsPathSegmentName(named.Name)) > 0 { // users can write the annotation
 		return s, nil
 	}
 	other := &corev1.Pod{}
-	if err := c.Live.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: named.Name}, other); err != nil {
+	if err := f.Live.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: named.Name}, other); err != nil {
 		return s, client.IgnoreNotFound(err)
 	}
 	if escapes(other, pod) {
