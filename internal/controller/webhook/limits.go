@@ -39,13 +39,20 @@ var (
 // limiter calls next only for reviews that are cheap to decode.
 type limiter struct {
 	next http.Handler
-	// A review occupies a place in one of these channels until next has answered it, and while the
-	// client reads a large reply. Small reviews have their own channel, so they do not wait for large
-	// ones.
-	small, large chan struct{}
+	// The reviews of Pods and of workloads have their own places. Kubernetes repeats a refused Pod, but a
+	// refused workload fails a deployment, so it must not wait behind a burst of Pods.
+	pods, workloads lane
 	// transfer bounds how long a client may keep a place while it sends the rest of a large review, or
 	// reads a large reply.
 	transfer time.Duration
+}
+
+// lane has the places for one kind of review. A review occupies a place until the handler has answered
+// it, and while the client reads a large reply. Small reviews do not wait for large ones.
+type lane struct{ small, large chan struct{} }
+
+func newLane() lane {
+	return lane{small: make(chan struct{}, smallPlaces), large: make(chan struct{}, largePlaces)}
 }
 
 // Limited returns a handler that refuses reviews that are too large or too costly to decode. It
@@ -55,16 +62,18 @@ func Limited(next http.Handler) http.Handler {
 }
 
 func limited(next http.Handler, transfer time.Duration) http.Handler {
-	return &limiter{
-		next: next, small: make(chan struct{}, smallPlaces), large: make(chan struct{}, largePlaces), transfer: transfer,
-	}
+	return &limiter{next: next, pods: newLane(), workloads: newLane(), transfer: transfer}
 }
 
 func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 
-	review, places, err := l.admit(ctx, w, r.Body)
+	own := l.workloads
+	if r.URL.Path == InjectPath {
+		own = l.pods
+	}
+	review, places, err := l.admit(ctx, w, r.Body, own)
 	free := sync.OnceFunc(func() {
 		if places != nil {
 			<-places
@@ -88,7 +97,7 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		switch small := answer.body.Len() <= smallReply; {
 		case small:
 			free() // a client that reads slowly must not delay others
-		case places == l.small:
+		case places == own.small:
 			free()
 			http.Error(w, "the reply to the admission review is too large", http.StatusRequestEntityTooLarge)
 			return
@@ -115,21 +124,21 @@ func (r *reply) send(timeout time.Duration) {
 
 // admit reads a review and waits for a place. The caller must free the place if places is not nil.
 func (l *limiter) admit(
-	ctx context.Context, w http.ResponseWriter, body io.Reader,
+	ctx context.Context, w http.ResponseWriter, body io.Reader, own lane,
 ) (review []byte, places chan struct{}, err error) {
 	review, err = readAtMost(body, nil, smallReview)
 	if err == nil {
 		err = inspect(review, smallValues)
 	}
 	if err == nil {
-		places, err = acquirePlace(ctx, l.small)
+		places, err = acquirePlace(ctx, own.small)
 		return review, places, err
 	}
 
 	if !errors.Is(err, errTooLarge) {
 		return nil, nil, err
 	}
-	if places, err = acquirePlace(ctx, l.large); err != nil {
+	if places, err = acquirePlace(ctx, own.large); err != nil {
 		return nil, nil, err
 	}
 	connlimit.Widen(ctx, w)         // small buffers would be too slow for the transfer's time limit

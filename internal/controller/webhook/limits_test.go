@@ -127,6 +127,32 @@ func TestOnlyAFewReviewsAreDecodedAtATime(t *testing.T) {
 	})
 }
 
+func TestABurstOfPodsDelaysNoWorkload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leave := make(chan struct{})
+		defer close(leave)
+		handler := Limited(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == InjectPath {
+				<-leave
+			}
+		}))
+		for _, review := range []string{`{}`, `"` + strings.Repeat("x", smallReview) + `"`} {
+			for range 100 {
+				go post(t, handler, strings.NewReader(review))
+			}
+			synctest.Wait()
+			for _, path := range []string{CheckPath, StandbysPath} {
+				recorder := httptest.NewRecorder()
+				handler.ServeHTTP(recorder,
+					httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, strings.NewReader(review)))
+				if recorder.Code != http.StatusOK {
+					t.Errorf("a review of %d bytes at %s gets %d, want 200", len(review), path, recorder.Code)
+				}
+			}
+		}
+	})
+}
+
 // slowReader is a client that does not read the reply.
 type slowReader struct {
 	http.ResponseWriter
