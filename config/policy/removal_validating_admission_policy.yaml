@@ -1,7 +1,7 @@
 # Code generated from charts/podlease/templates/removal.yaml. DO NOT EDIT.
 # Change that file, and run: go test ./test/apiserver/chart -update
 
-# Refuses an update that takes the sidecar from a worker or a server, after which each of its Pods would work.
+# Refuses an update after which each of several Pods of a worker or a server would work.
 # It needs no controller, because people undo in emergencies.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -21,33 +21,54 @@ spec:
       resources: [deployments, statefulsets, daemonsets]
     namespaceSelector: {"matchExpressions":[]}
   matchConditions:
-  - name: runs-one-app
+  - name: stops-its-standbys
     expression: >-
       [oldObject.spec.template.?metadata.orValue({})].all(m,
-      m.?annotations[?'podlease.io/mode'].orValue('') in ['worker', 'server'] &&
-      m.annotations[?'podlease.io/on-loss'].orValue('exec') == 'exec' &&
-      m.annotations[?'podlease.io/inject'].orValue('') != 'false' &&
-      m.?labels[?'podlease.io/inject'].orValue('') != 'false') &&
-      dyn(oldObject).spec.?replicas.orValue(1) > 0
-  - name: no-recovery
+      m.?annotations[?'podlease.io/on-loss'].orValue(m.?annotations[?'podlease.io/mode'].orValue('') in ['worker', 'server'] ? 'exec' : '') == 'exec')
+  - name: no-restore
     expression: >-
-      !object.metadata.?labels[?'velero.io/restore-name'].hasValue() &&
-      !object.metadata.?ownerReferences.orValue([]).exists(r, r.?controller.orValue(false))
+      object.metadata.?labels[?'velero.io/restore-name'].orValue('') in
+      ['', oldObject == null ? '' : oldObject.metadata.?labels[?'velero.io/restore-name'].orValue('')]
+  # In each list, the stored workload comes before the written one.
   variables:
-  - name: keepsOrDeclinesSidecar
+  - name: metadata
+    expression: "[oldObject, object].map(o, o.spec.template.?metadata.orValue({}))"
+  - name: replicas
+    expression: "[oldObject, object].map(o, dyn(o).spec.?replicas.orValue(1))"
+  - name: inject
     expression: >-
-      object.spec.template.?metadata.?annotations[?'podlease.io/mode'].hasValue() ||
-      object.spec.template.?metadata.?annotations[?'podlease.io/inject'].hasValue() ||
-      object.spec.template.?metadata.?labels[?'podlease.io/inject'].hasValue()
+      variables.metadata.map(m, [m.?annotations[?'podlease.io/inject'].orValue(''), m.?labels[?'podlease.io/inject'].orValue('')])
+  - name: declines
+    expression: variables.inject.map(values, 'false' in values)
+  - name: hasMode
+    expression: variables.metadata.map(m, m.?annotations[?'podlease.io/mode'].hasValue())
+  - name: hasOnLoss
+    expression: variables.metadata.map(m, m.?annotations[?'podlease.io/on-loss'].hasValue())
+  - name: wasGuarded
+    expression: variables.replicas[0] > 0 && !variables.declines[0] && (variables.hasMode[0] || 'true' in variables.inject[0])
+  # Without a mode, a Service or readiness may follow the role. So the sidecar alone may replace a mode, but not on-loss.
+  - name: saysWhichPodsWork
+    expression: >-
+      variables.hasMode[1] || variables.declines[1] ||
+      variables.inject[1] != ['', ''] && (variables.hasOnLoss[1] || !variables.hasOnLoss[0])
   validations:
-  - expression: variables.keepsOrDeclinesSidecar || dyn(object).spec.?replicas.orValue(1) <= 1
+  - expression: "!variables.wasGuarded || variables.saysWhichPodsWork || variables.replicas[1] <= 1"
     reason: Forbidden
     message: >-
-      this update removes podlease.io/mode and leaves several replicas, so each of them would work:
+      this update removes podlease.io/mode, inject or on-loss, and leaves several replicas, so each of them would work:
       scale to 1 first, and keep one replica; or, if all may work, set podlease.io/inject: "false" on the Pod template
       in place of this update. Helm does not repeat a refused removal, so remove the key with kubectl patch
-  - expression: variables.keepsOrDeclinesSidecar || request.kind.kind != 'DaemonSet'
+  - expression: "!variables.wasGuarded || variables.saysWhichPodsWork || request.kind.kind != 'DaemonSet'"
     reason: Forbidden
     message: >-
-      this update removes podlease.io/mode, so the app would work on each machine:
+      this update removes podlease.io/mode, inject or on-loss, so the app would work on each machine:
       if it may, set podlease.io/inject: "false" on the Pod template in place of this update
+  # A deployment after the runbook's emergency steps restores the replicas, but keeps their patch.
+  - expression: >-
+      variables.replicas[1] <= 1 || variables.replicas[1] <= variables.replicas[0] || false in variables.declines ||
+      ![variables.metadata[1]].all(m,
+      m.?annotations[?'podlease.io/on-loss'].orValue(m.?annotations[?'podlease.io/mode'].orValue('') in ['worker', 'server'] ? 'exec' : '') == 'exec')
+    reason: Forbidden
+    message: >-
+      this update adds replicas while podlease.io/inject is "false", so each of them would work:
+      follow "Bring podlease back" in podlease's runbook; or, if all may work, remove podlease.io/mode and on-loss

@@ -16,3 +16,13 @@ tests:
   - equal: {path: "webhooks[0].failurePolicy", value: Ignore}
   - equal: {path: "webhooks[1].namespaceSelector", value: {matchLabels: {team: a}}}
   - equal: {path: "webhooks[1].failurePolicy", value: Fail}
+- it: lets only the first check follow failurePolicy
+  documentSelector: {path: kind, value: ValidatingWebhookConfiguration}
+  asserts:
+  - isSubset: {path: "webhooks[0]", content: {name: check.podlease.io, failurePolicy: Fail}}
+  - isSubset: {path: "webhooks[1]", content: {name: check-other.podlease.io, failurePolicy: Ignore}}
+- it: lets each workload pass without the controller, if asked to
+  set: {webhook.failurePolicy: Ignore}
+  documentSelector: {path: kind, value: ValidatingWebhookConfiguration}
+  asserts:
+  - equal: {path: "webhooks[0].failurePolicy", value: Ignore}

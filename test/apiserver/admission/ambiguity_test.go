@@ -1,6 +1,8 @@
 package admission_test
 
 import (
+	"strings"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,8 +14,9 @@ import (
 func refusal(pattern string) OmegaMatcher { return MatchError(MatchRegexp("denied.*" + pattern)) }
 
 const (
-	restored   = "labels: {velero.io/restore-name: monday}"
-	controlled = "ownerReferences: [{apiVersion: example.com/v1, kind: Shop, name: main, uid: '1', controller: true}]"
+	restored      = "labels: {velero.io/restore-name: monday}"
+	restoredAgain = "labels: {velero.io/restore-name: tuesday}"
+	controlled    = "ownerReferences: [{apiVersion: example.com/v1, kind: Shop, name: main, uid: '1', controller: true}]"
 
 	reloader  = "name: reloader, image: reloader, command: [/reload]"
 	saves     = "lifecycle: {preStop: {exec: {command: [sh, -c, 'sleep 1;save']}}}"
@@ -26,7 +29,7 @@ const (
 var (
 	cronJob    = orders("CronJob").keys("mode: cron")
 	sharedCron = cronJob.keys("lock: NS/database")
-	otherCron  = sharedCron.meta("name: backup")
+	copiedCron = sharedCron.keys("run-id: schedule")
 	httpServer = orders("Deployment").keys("mode: server").app("ports: [{name: http, containerPort: 8080}]")
 )
 
@@ -41,8 +44,14 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 		Expect(s.put(wrong)).To(refusal(message))
 		Expect(s.put(wrong)).NotTo(MatchError(ContainSubstring("secret")))
 
-		By("a recovery gets the warning")
-		Expect(among(ctx, beside...).put(wrong.meta(controlled))).To(Succeed())
+		By("an owner exempts only a Job")
+		owned := refusal(message)
+		if wrong.kind == "Job" {
+			owned = Succeed()
+		}
+		Expect(among(ctx, beside...).put(wrong.meta(controlled))).To(owned)
+
+		By("a restore gets the warning")
 		Expect(s.put(wrong.meta(restored))).To(Succeed())
 		Expect(s.warnings.String()).To(MatchRegexp(message))
 		if wrong.kind == "Job" { // its template cannot change
@@ -72,34 +81,42 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 		orders("CronJob").spec("jobTemplate: {metadata: {annotations: {podlease.io/mode: cron}}}"),
 		"put it under spec.jobTemplate.spec.template.metadata.annotations", cronJob),
 	Entry("a typo in the mode's key", nil, orders("Deployment").keys("mod: worker"),
-		"podlease.io/mod has no effect .* write it as podlease.io/mode", orders("Deployment").keys("owner: shop")),
+		"podlease.io/mod has no effect .* write it as podlease.io/mode", orders("Deployment").annotations("example.com/mod: worker")),
 	Entry("a short prefix", nil, orders("Deployment").annotations("podlease/mode: worker"), "as podlease.io/mode",
 		worker("Deployment").annotations("release/mode: fast")),
 	Entry("a typo in the prefix", nil, orders("Deployment").annotations("pdolease.io/mode: worker"),
 		"as podlease.io/mode"),
-	Entry("a typo in the lock's key", nil, worker("Deployment").keys("lokc: NS/a"), "as podlease.io/lock",
-		orders("Deployment").keys("lokc: NS/a")),
+	Entry("a typo in the lock's key", nil, worker("Deployment").keys("lokc: NS/a"), "as podlease.io/lock"),
 	Entry("a typo in the container's key", nil, worker("Deployment").keys("appContainer: app"),
 		"as podlease.io/app-container"),
+	Entry("a lock alone", nil, orders("Deployment").keys("lock: NS/a"),
+		`podlease.io/lock does nothing without podlease.io/inject: "true" or podlease.io/mode`,
+		worker("Deployment").keys("lock: NS/a"), orders("Deployment").keys("lock: NS/a", "inject: 'true'"),
+		orders("Deployment").keys("lock: NS/a", "inject: 'false'")),
+	Entry("on-loss alone", nil, orders("Job").keys("on-loss: exec"), "podlease.io/on-loss does nothing without"),
+	Entry("inject on the Deployment", nil, orders("Deployment").meta("annotations: {podlease.io/inject: 'true'}"),
+		"podlease.io/inject has no effect in metadata.annotations, .* put it under spec.template.metadata.annotations",
+		orders("Deployment").keys("inject: 'true'").meta("annotations: {podlease.io/inject: 'true'}"),
+		orders("Deployment").meta("annotations: {podlease.io/inject: 'false'}")),
+	Entry("an unknown key", nil, orders("Deployment").keys("inject: 'true'", "onloss: exec"),
+		`annotation podlease.io/onloss is not known to podlease: did you mean podlease.io/on-loss\?`,
+		orders("Deployment").keys("inject: 'true'"), orders("Deployment").keys("inject: 'false'", "onloss: exec")),
+	Entry("an unknown label of the CronJob", nil, cronJob.meta("labels: {podlease.io/team: a}"),
+		"metadata.labels: label podlease.io/team is not known",
+		cronJob.template("{metadata: {labels: {podlease.io/role: standby}}}")),
 
 	Entry("a guessed app", nil, worker("Deployment").containers(reloader, appContainer),
 		`"reloader", is the app.* set podlease.io/app-container to one of reloader, app`,
 		worker("Deployment").containers(reloader, appContainer).keys("app-container: app"),
 		worker("Deployment").containers("name: kube-rbac-proxy, image: proxy", appContainer)),
 
-	Entry("a CronJob with another command", []draft{otherCron.containers("name: app, image: a, command: [secret]")},
-		sharedCron, `/backup has the same lock and another command.* "worker".* podlease.io/run-id: schedule`,
-		sharedCron.keys("mode: worker"), sharedCron.keys("run-id: schedule"), cronJob),
-	Entry("a CronJob with other arguments", []draft{otherCron.app("args: [secret]")}, sharedCron, "other arguments"),
-	Entry("a CronJob with other variables", []draft{otherCron.app("env: [{name: secret, value: secret}]")}, sharedCron,
-		"other variables"),
-	Entry("a CronJob with another image", []draft{otherCron},
-		sharedCron.containers("name: app, image: 'registry:5000/sync:1', command: [/app]"), "another image",
-		sharedCron.containers("name: app, image: 'registry:5000/app:2', command: [/app]")),
+	Entry("the mode cron with a chosen lock", nil, sharedCron,
+		`the others skip theirs.* different jobs, use the mode "worker".* add podlease.io/run-id: schedule`,
+		sharedCron.keys("mode: worker"), copiedCron, cronJob),
 
 	Entry("a CronJob with a Deployment's name", []draft{worker("Deployment")}, cronJob,
 		`Deployment orders has the same default lock.* podlease.io/lock: shop-\d+/orders; .* shop-\d+/orders-cronjob`,
-		cronJob.keys("lock: NS/orders"), cronJob.keys("lock: NS/nightly")),
+		cronJob.keys("lock: NS/orders"), cronJob.keys("lock: NS/nightly", "run-id: schedule")),
 	Entry("a StatefulSet with a CronJob's name", []draft{cronJob}, worker("StatefulSet"), "CronJob orders has the same"),
 	Entry("a Job with a DaemonSet's name", []draft{worker("DaemonSet")}, worker("Job"), "DaemonSet orders has the same"),
 
@@ -115,10 +132,10 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 	Entry("a postStart hook", nil, worker("DaemonSet").app("lifecycle: {postStart: {httpGet: {port: 80}}}"),
 		"hook/postStart: .* into the command"),
 
-	Entry("an init container under a chosen lock", nil, sharedCron.pod(migrates),
+	Entry("an init container under a chosen lock", nil, copiedCron.pod(migrates),
 		"init container charge runs without the lease.* add container/charge to podlease.io/accept",
-		sharedCron.pod(migrates).keys("accept: container/charge"),
-		sharedCron.pod("initContainers: [{name: charge, image: charge, restartPolicy: Always}]")),
+		copiedCron.pod(migrates).keys("accept: container/charge"),
+		copiedCron.pod("initContainers: [{name: charge, image: charge, restartPolicy: Always}]")),
 
 	Entry("a Service that keeps addresses", []draft{localService("http")}, httpServer,
 		"Service front has externalTrafficPolicy: Local.* readiness gating.* add service/front to podlease.io/accept",
@@ -155,11 +172,25 @@ var _ = DescribeTable("An update is refused only for what it brings",
 	Entry("a guess that now decides about the command",
 		[]draft{worker("Deployment").containers(appContainer, reloader).keys("mode: ask")},
 		worker("Deployment").containers(appContainer, reloader), "app-container"),
-	Entry("a change of one copy of a CronJob", []draft{otherCron, sharedCron}, sharedCron.app("args: [new]"), ""),
-	Entry("a CronJob that moves to another one's lock", []draft{otherCron, cronJob}, sharedCron.app("args: [new]"),
-		"other arguments"),
+	Entry("a change of a CronJob from before run-id", []draft{sharedCron.meta(restored)},
+		sharedCron.app("args: [new]"), ""),
+	Entry("a CronJob that chooses a lock", []draft{cronJob}, sharedCron, "run-id: schedule"),
+	Entry("the mode cron for a job that took turns", []draft{sharedCron.keys("mode: worker")}, sharedCron,
+		"run-id: schedule"),
+	Entry("a way back that leaves keys behind",
+		[]draft{worker("Deployment").keys("lock: NS/a", "ttl: 20s").spec("replicas: 0")},
+		orders("Deployment").keys("lock: NS/a", "ttl: 20s").spec("replicas: 1"), ""),
+	Entry("a priority alone", nil, orders("Deployment").keys("priority: '-1'"), "podlease.io/priority does nothing"),
+	Entry("a priority for a sidecar in the manifest", nil,
+		orders("Deployment").keys("priority: '-1'").pod("initContainers: [{name: podlease, image: sidecar}]"), ""),
+	Entry("a second unknown key", []draft{worker("Deployment").keys("team: a").meta(restored)},
+		worker("Deployment").keys("team: a", "onloss: exec"), "podlease.io/onloss is not known"),
+	Entry("the mode beside a misspelled lock", []draft{orders("Deployment").keys("lokc: NS/a").meta(restored)},
+		worker("Deployment").keys("lokc: NS/a"), "as podlease.io/lock"),
+	Entry("a release after a restore", []draft{cronJob.meta(restored)}, sharedCron.meta(restored), "run-id: schedule"),
+	Entry("a second restore", []draft{cronJob.meta(restored)}, sharedCron.meta(restoredAgain), ""),
 	Entry("a CronJob with an init container that chooses a lock", []draft{cronJob.pod(migrates)},
-		sharedCron.pod(migrates), "container/charge"),
+		copiedCron.pod(migrates), "container/charge"),
 	Entry("a workload whose namesake has chosen the lock", []draft{worker("StatefulSet").keys("lock: NS/orders")},
 		worker("Deployment"), ""),
 	Entry("a workload whose namesake has no sidecar", []draft{orders("StatefulSet")}, worker("Deployment"), ""),
@@ -225,3 +256,11 @@ var _ = It("An accepted part gets no note, and one answer names each refused par
 	Expect(s.put(set.keys("accept: 'container/charge,hook/preStop,volume/data'"))).To(Succeed())
 	Expect(s.warnings.String()).To(BeEmpty())
 })
+
+var _ = DescribeTable("A stored key without effect gets one warning", func(ctx SpecContext, d draft, key string) {
+	Expect(strings.Count(among(ctx, d.meta(restored)).warnings.String(), "podlease.io/"+key+" ")).To(Equal(1))
+},
+	Entry("a setting", orders("Deployment").keys("ttl: 20s"), "ttl"),
+	Entry("a setting of the Deployment", orders("Deployment").meta("annotations: {podlease.io/ttl: 20s}"), "ttl"),
+	Entry("an unknown key", worker("Deployment").keys("team: a"), "team"),
+)

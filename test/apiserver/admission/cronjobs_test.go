@@ -54,15 +54,6 @@ var _ = Describe("The check of a CronJob", func() {
 		Expect(apply(ctx)).To(MatchRegexp("never does its work.*report-0.*podlease.io/lock"))
 	})
 
-	It("says once that different jobs of one lock need the mode worker", func(ctx SpecContext) {
-		template.Annotations["podlease.io/lock"] = cron.Namespace + "/database"
-		template.Annotations["podlease.io/mode"] = "worker"
-		Expect(apply(ctx)).To(BeEmpty())
-		template.Annotations["podlease.io/mode"] = "cron"
-		Expect(apply(ctx)).To(MatchRegexp(`skip theirs.*copies of one job.*different jobs the mode "worker"`))
-		Expect(apply(ctx)).To(BeEmpty())
-	})
-
 	It("says once that an ordinary init container runs without the lease", func(ctx SpecContext) {
 		template.Spec.InitContainers = []corev1.Container{
 			{Name: "dump", Image: "dump", RestartPolicy: new(corev1.ContainerRestartPolicyAlways)},

@@ -12,6 +12,11 @@ import (
 	. "github.com/onsi/gomega"
 )
 
+var (
+	wrapped  = orders("Deployment").keys("inject: 'true'", "on-loss: exec")
+	takenOut = worker("Deployment").keys("inject: 'false'")
+)
+
 var _ = Describe("An update that removes podlease", func() {
 	It("is refused in kubectl rollout undo, until one replica is left", func(ctx SpecContext) {
 		s := newSingleton(ctx, "Deployment")
@@ -37,7 +42,7 @@ var _ = Describe("An update that removes podlease", func() {
 	It(`warns once in each apply that leaves inject: "false" with several replicas`, func(ctx SpecContext) {
 		s := newSingleton(ctx, "Deployment")
 		Expect(s.write(2, withMode)).To(BeEquivalentTo(2))
-		for _, replicas := range []int{2, 1, 2, 2} {
+		for _, replicas := range []int{2, 2, 1} {
 			s.warnings.Reset()
 			Expect(s.write(replicas, withMode+" inject false")).To(BeEquivalentTo(replicas))
 			Expect(strings.Count(s.warnings.String(), "Pods work at once")).To(Equal(replicas-1), s.warnings.String())
@@ -66,7 +71,36 @@ var _ = Describe("An update that removes podlease", func() {
 		Entry("another mode", worker("Deployment"), orders("Deployment").keys("mode: ask"), false),
 		Entry("another on-loss", worker("Deployment"), worker("Deployment").keys("on-loss: none"), false),
 		Entry("a restore", worker("Deployment"), orders("Deployment").meta(restored), false),
-		Entry("an operator", worker("Deployment"), orders("Deployment").meta(controlled), false),
+		Entry("a release after a restore", worker("Deployment").meta(restored), orders("Deployment").meta(restored), true),
+		Entry("a second restore", worker("Deployment").meta(restored), orders("Deployment").meta(restoredAgain), false),
+		Entry("an operator", worker("Deployment").meta(controlled), orders("Deployment").meta(controlled), true),
+		Entry("an undo of inject and on-loss", wrapped, orders("Deployment"), true),
+		Entry("an undo of on-loss", wrapped, orders("Deployment").keys("inject: 'true'"), true),
+		Entry("that undo with one replica", wrapped, orders("Deployment").spec("replicas: 1"), false),
+		Entry("on-loss: none in its place", wrapped, wrapped.keys("on-loss: none"), false),
+		Entry("a mode in its place", wrapped, worker("Deployment"), false),
+		Entry("an on-loss that had no effect", orders("Deployment").keys("on-loss: exec").meta(restored),
+			orders("Deployment"), false),
+	)
+
+	DescribeTable(`is refused by a policy if it adds replicas under inject: "false"`,
+		func(ctx SpecContext, stored, written draft, refused bool) {
+			want := Succeed()
+			if refused {
+				want = MatchError(MatchRegexp(`Policy 'podlease-removal'.* adds replicas .* "Bring podlease back"`))
+			}
+			Expect(among(ctx, stored).put(written)).To(want)
+		},
+		Entry("a deployment after the emergency steps", takenOut.spec("replicas: 1"), takenOut, true),
+		Entry("the same before their last step", takenOut.spec("replicas: 0"), takenOut, true),
+		Entry("the same with on-loss", wrapped.keys("inject: 'false'").spec("replicas: 1"),
+			wrapped.keys("inject: 'false'"), true),
+		Entry("the one replica of those steps", takenOut.spec("replicas: 0"), takenOut.spec("replicas: 1"), false),
+		Entry("a release of replicas that all work", takenOut, takenOut.app("args: [new]"), false),
+		Entry("without the mode", takenOut.spec("replicas: 1"), orders("Deployment").keys("inject: 'false'"), false),
+		Entry("the mode ask", takenOut.spec("replicas: 1"), takenOut.keys("mode: ask"), false),
+		Entry("podlease comes back", takenOut.spec("replicas: 0"), worker("Deployment"), false),
+		Entry("a restore", takenOut.spec("replicas: 1"), takenOut.meta(restored), false),
 	)
 
 	const recreate, parallel = "strategy.type=Recreate", "podManagementPolicy=Parallel"
@@ -89,7 +123,7 @@ var _ = Describe("An update that removes podlease", func() {
 			}
 			Expect(s.warnings.String()).To(warns)
 		},
-		Entry("no mode", "Deployment", recreate, 2, "inject true on-loss exec", "", "--replicas=1"),
+		Entry("no mode", "Deployment", recreate, 2, "inject true", "", "--replicas=1"),
 		Entry("only the sidecar stays", "StatefulSet", "", 2, withMode, "inject true", "--replicas=1"),
 		Entry("inject: false", "Deployment", "", 2, withMode, withMode+" inject false", "--replicas=1"),
 		Entry("a rolling update", "Deployment", "", 1, withMode, "", "--replicas=0"),

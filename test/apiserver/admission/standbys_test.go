@@ -214,7 +214,7 @@ var _ = DescribeTableSubtree("The annotation standbys", func(kind string) {
 	})
 
 	It("needs the webhook only for a write whose count may change", func() {
-		Expect(s.write(1, withStandby)).To(BeEquivalentTo(2))
+		Expect(s.write(1, withStandby+" on-loss exec")).To(BeEquivalentTo(2))
 		s.addDeadWebhook()
 		try := func(replicas int, keys string) error {
 			_, err := s.apply(s.object(replicas, keys), client.DryRunAll)

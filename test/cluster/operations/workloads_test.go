@@ -57,7 +57,7 @@ var (
 		Annotations: "podlease.io/mode: worker, podlease.io/readiness: active"}
 	asker = workload{Name: "asker", Command: "ask", Annotations: "podlease.io/mode: ask"}
 	cron  = workload{Name: "cron", Command: "job", Cron: true,
-		Annotations: "podlease.io/mode: cron, podlease.io/lock: NAMESPACE/cron"}
+		Annotations: "podlease.io/mode: cron, podlease.io/lock: NAMESPACE/cron, podlease.io/run-id: schedule"}
 	control = workload{Name: "control", Command: "work", Selector: "app: control"}
 	// lingerer works on after its stop signal, so each round has a pause that must wait.
 	lingerer = workload{Name: "lingerer", Command: "work", Annotations: worker.Annotations,
