@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,16 +37,20 @@ func (e *examination) oldPods(ctx context.Context) (success string, err error) {
 	for _, key := range slices.Sorted(maps.Keys(waiting)) {
 		first := waiting[key][0]
 		named, _ := podview.WaitsFor(first.Pod)
+		named.Name = cmp.Or(named.Stuck, named.Name)
 		old, failure := e.oldPod(ctx, first.Namespace, named)
 		err = errors.Join(err, failure)
 
 		found := some(idsOf(waiting[key])) + ": " + named.Reason()
 		mayFinish := old.DeletionTimestamp != nil && time.Now().Before(old.DeletionTimestamp.Time)
 		switch idle := time.Since(lastProgress[first.Workload]); {
-		case podview.Stranded(old):
-			e.report(waitsForOldPod, diagnosis.Warning, fmt.Sprintf("repair the machine; if you are sure that it is off, "+
-				"run kubectl delete pod --force --namespace %s %s", old.Namespace, old.Name),
-				"%s; that Pod's machine %s is silent", found, old.Spec.NodeName)
+		case named.Stuck != "", podview.Stuck(old, false):
+			e.report(waitsForOldPod, diagnosis.Warning, podview.StuckAdvice(first.Namespace, old.Name),
+				"%s; that Pod has outlasted its grace period, or its machine %s is silent", found, old.Spec.NodeName)
+		case wantsSidecar(old) && old.Labels[annotations.Injected] == "" && old.DeletionTimestamp == nil:
+			e.report(waitsForOldPod, diagnosis.Warning,
+				fmt.Sprintf("when the waiting Pods reach Redis, run kubectl delete pod --namespace %s %s", old.Namespace, old.Name),
+				"%s; that Pod has missed the webhook, and the controller keeps it until another Pod is Ready", found)
 		case idle > e.progressDeadline(first.Workload) && !mayFinish:
 			e.report(waitsForOldPod, diagnosis.Warning,
 				"let the rollout replace all old Pods: check that it is not paused, has no partition, "+

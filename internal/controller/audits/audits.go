@@ -1,4 +1,4 @@
-// Package audits reports unsafe states of the cluster with events and metrics. It changes nothing.
+// Package audits reports unsafe states of the cluster with events and metrics.
 package audits
 
 import (

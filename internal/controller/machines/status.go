@@ -47,6 +47,9 @@ func (c *Controller) Of(pod *corev1.Pod) Status {
 	return statusOf(pod, c.leases.of(pod.Spec.NodeName), time.Now())
 }
 
+// Silent reports whether the machine of a Pod is silent.
+func (c *Controller) Silent(pod *corev1.Pod) bool { return c.Of(pod).Silent }
+
 func statusOf(pod *corev1.Pod, last heartbeat, now time.Time) Status {
 	machine := last.state(now)
 	stranded := podview.Stranded(pod)

@@ -30,6 +30,8 @@ import (
 type Finder struct {
 	// Cached has the injected Pods, indexed by [conflicts.IndexPods]. Live reads from the API server.
 	Cached, Live client.Reader
+	// Silent reports whether the machine of a Pod is silent.
+	Silent func(*corev1.Pod) bool
 }
 
 // Waits has, by Pod, what it waits for. That is a zero value for a Pod that may contend.
@@ -79,11 +81,11 @@ type survey struct {
 type oldPod struct {
 	annotations.OldPod
 	place
-	waits, deleted bool
+	waits, deleted, stuck bool
 }
 
 // serves reports whether clients can go to the Pod, and will not have to leave it soon.
-func (o oldPod) serves() bool { return !o.deleted && (o.Lock != "" || o.Address != "") }
+func (o oldPod) serves() bool { return !o.deleted && !o.stuck && (o.Lock != "" || o.Address != "") }
 
 // survey reads the sets before the Pods. A set that wants no Pod, and has seen that, adds none later.
 func (f Finder) survey(ctx context.Context, pod *corev1.Pod) (s survey, err error) {
@@ -96,7 +98,7 @@ func (f Finder) survey(ctx context.Context, pod *corev1.Pod) (s survey, err erro
 	}
 	s.sets = w.oldSets
 
-	selector, err := f.narrow(ctx, w.otherRevisions, pod)
+	selector, err := f.narrow(ctx, w.pods, pod)
 	if err != nil {
 		return s, err
 	}
@@ -105,12 +107,13 @@ func (f Finder) survey(ctx context.Context, pod *corev1.Pod) (s survey, err erro
 		fields.OneTermNotEqualSelector("status.phase", string(corev1.PodFailed)))
 	enough := errors.New("no other Pod can change the decision")
 	err = paging.Each(ctx, f.Live, &corev1.PodList{}, func(other *corev1.Pod) error {
-		if !w.owns(other) || !escapes(other, pod) {
+		if !w.counts(other) || !escapes(other, pod) {
 			return nil
 		}
-		old := describe(other, pod)
+		old := f.describe(other, pod)
 		s.pods = append(s.pods, old)
-		if old.serves() {
+		// A new Pod is not Ready before the controller has decided, and that reads on to find a stuck Pod.
+		if old.serves() && pod.UID == "" {
 			return enough
 		}
 		return nil
@@ -152,7 +155,7 @@ func (f Finder) surveyNamed(ctx context.Context, pod *corev1.Pod) (s survey, err
 		return s, client.IgnoreNotFound(err)
 	}
 	if escapes(other, pod) {
-		s.pods = append(s.pods, describe(other, pod))
+		s.pods = append(s.pods, f.describe(other, pod))
 	}
 	return s, nil
 }
@@ -162,19 +165,19 @@ func escapes(other, pod *corev1.Pod) bool {
 }
 
 // describe also decides how the clients of a waiting Pod reach the other Pod's app.
-func describe(other, pod *corev1.Pod) oldPod {
+func (f Finder) describe(other, pod *corev1.Pod) oldPod {
 	o := oldPod{place: placeOf(other), deleted: other.DeletionTimestamp != nil}
 	o.Name = other.Name
+	o.stuck = podview.Stuck(other, f.Silent(other))
 	_, o.waits = podview.WaitsFor(other)
 
 	forwards := podview.Named(other.Spec.InitContainers, podview.ForwarderName) != nil
 	role := other.Labels[cmp.Or(podview.Flag(other, "role-label"), annotations.Role)]
-	ready := podview.Condition(other, corev1.PodReady).Status == corev1.ConditionTrue
 	switch {
 	case o.waits:
 	case forwards && !nodelist.Of(other).Conflicts(nodelist.Of(pod)):
 		o.Lock = o.guard.Lock
-	case ready && role != annotations.RoleStandby: // a deleted Pod stays Ready for as long as its app answers
+	case isReady(other) && role != annotations.RoleStandby: // a deleted Pod stays Ready for as long as its app answers
 		o.Address = other.Status.PodIP
 	}
 	return o
@@ -189,10 +192,14 @@ func (s survey) obstacle(pod *corev1.Pod) annotations.OldPod {
 		return takesTurns && (o.deleted || pod.UID != "" && own.compare(o.place) < 0)
 	})
 	if len(pods) > 0 {
-		return slices.MinFunc(pods, func(a, b oldPod) int {
+		old := slices.MinFunc(pods, func(a, b oldPod) int {
 			return cmp.Or(trueFirst(a.serves(), b.serves()), trueFirst(a.Address != "", b.Address != ""),
 				trueFirst(b.waits, a.waits))
 		}).OldPod
+		if n := slices.IndexFunc(pods, func(o oldPod) bool { return o.stuck }); n >= 0 {
+			old.Stuck = pods[n].Name
+		}
+		return old
 	}
 
 	for _, set := range s.sets {

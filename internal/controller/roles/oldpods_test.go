@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/podlease/podlease/internal/controller/conflicts"
 	"github.com/podlease/podlease/internal/controller/oldpods"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -33,6 +36,42 @@ func TestOnlyADecisionEndsTheWaitForAnOldPod(t *testing.T) {
 		applyTo(pod, s.writes()[0].whole().annotations)
 		if got := pod.Annotations[annotations.Conflict]; got != c.want {
 			t.Errorf("%s: the conflict is %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestAWaitingPodIsNotReadyBesideAStuckPod(t *testing.T) {
+	stuck, ending := oldpods.Waits{"uid-a": {Name: "old", Stuck: "dead"}}, oldpods.Waits{"uid-a": {Name: "old"}}
+	withoutExec := func(p *corev1.Pod) { p.Spec.InitContainers[0].Args = nil }
+	skipped := corev1.PodCondition{Status: corev1.ConditionTrue, Reason: string(otherWorkload)}
+	for name, c := range map[string]struct {
+		pod   []edit
+		waits oldpods.Waits
+		want  string // the new condition
+	}{
+		"a stuck Pod":                         {[]edit{gated("")}, stuck, "False OldPodStuck"},
+		"a Pod that gets stuck later":         {[]edit{gated(commandWorks)}, stuck, "False OldPodStuck"},
+		"the stuck Pod is gone":               {[]edit{gated(oldPodStuck)}, ending, "True OtherWorkloadActive"},
+		"the API server has not answered":     {[]edit{gated(oldPodStuck)}, nil, ""},
+		"no podlease exec":                    {[]edit{gated(""), withoutExec}, stuck, "False OldPodStuck"},
+		"no podlease exec, and no stuck Pod":  {[]edit{gated(""), withoutExec}, ending, "True OtherWorkloadActive"},
+		"no podlease exec, and it was Ready":  {[]edit{gated(commandWorks), withoutExec}, stuck, ""},
+		"no podlease exec, and it is unready": {[]edit{gated(""), withoutExec, unready}, ending, ""},
+		"the same, after the wait": {
+			[]edit{gated(""), withoutExec, unready}, oldpods.Waits{"uid-a": {}}, "True OtherWorkloadActive",
+		},
+	} {
+		pod := podNamed("a", append([]edit{able, annotated(annotations.Conflict, forOldPod)}, c.pod...)...)
+		s := situation{pods: cached(t, pod), waits: c.waits}
+		if waitsForCommand(pod) {
+			s.plan.conditions = map[types.UID]corev1.PodCondition{pod.UID: skipped}
+		}
+		got := ""
+		if condition := s.writes()[0].condition; condition != nil {
+			got = string(condition.Status) + " " + condition.Reason
+		}
+		if got != c.want {
+			t.Errorf("%s: the condition becomes %q, want %q", name, got, c.want)
 		}
 	}
 }

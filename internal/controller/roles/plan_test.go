@@ -13,6 +13,7 @@ import (
 
 	"github.com/podlease/podlease/internal/controller/podcache"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // today is the time at which the tests make plans.
@@ -72,6 +73,7 @@ func loweredAs(reason lowering) edit { return annotated(annotations.Lowered, str
 func gated(reason gateReason) edit {
 	return func(p *corev1.Pod) {
 		p.Spec.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: annotations.CommandWorks}}
+		p.Spec.InitContainers[0].Args = append(p.Spec.InitContainers[0].Args, podview.RequireCommandFlag)
 		if reason != "" {
 			status := corev1.ConditionFalse
 			if reason == commandWorks || reason == commandStarted {

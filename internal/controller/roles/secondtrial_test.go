@@ -83,7 +83,7 @@ func TestTheSidecarKnowsForHowLongItsTrialCanFail(t *testing.T) {
 	if !strict(c.holder) || slices.ContainsFunc(c.that(c.old), strict) {
 		t.Error("want the mark on the Pod on trial, and on no old Pod")
 	}
-	if got, want := c.holder.Annotations[annotations.Trial], `{"canFail":true}`; got != want {
+	if got, want := c.holder.Annotations[annotations.Trial], `{"canFail":true,"hadFallback":true}`; got != want {
 		t.Errorf("the mark is %s, want %s, which released sidecars read", got, want)
 	}
 	if c.run(time.Minute, never); len(c.that(strict)) > 0 {

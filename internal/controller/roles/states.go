@@ -41,6 +41,7 @@ const (
 	commandFailed    gateReason = annotations.CommandFailed
 	commandNotReady  gateReason = annotations.CommandNotReady
 	trialInterrupted gateReason = annotations.TrialInterrupted
+	oldPodStuck      gateReason = "OldPodStuck"
 )
 
 // proof returns the proven state that the reason stores, or noTrial.

@@ -47,8 +47,7 @@ func HasLostOwner(pod *corev1.Pod) bool {
 	}
 	_, injected := ReadStatus(pod.Annotations)
 	// A user may free a Pod by removing its revision's label. Only the Pod of a revision gets this gate.
-	gated := slices.Contains(pod.Spec.ReadinessGates, corev1.PodReadinessGate{ConditionType: annotations.CommandWorks})
-	return injected && (hasRevisionLabel(pod) || gated)
+	return injected && (hasRevisionLabel(pod) || HasCommandGate(pod))
 }
 
 // OfLastingWorkload reports whether the Pod has a controlling owner other than a Job. A Job ends, so it

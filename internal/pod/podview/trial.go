@@ -1,6 +1,8 @@
 package podview
 
 import (
+	"slices"
+
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -15,6 +17,11 @@ const RestoreAdvice = "if the old Pods fail too, also restore the ConfigMaps, Se
 // RollbackAdvice is for a workload that has failed a trial, and has no [Trusted] Pod left.
 const RollbackAdvice = "find a revision that has worked with podlease in kubectl rollout history, and run " +
 	"kubectl rollout undo --to-revision=NUMBER, because the previous revision may be broken too; " + RestoreAdvice
+
+// HasCommandGate reports whether the Pod's readiness depends on the condition podlease.io/command-works.
+func HasCommandGate(pod *corev1.Pod) bool {
+	return slices.Contains(pod.Spec.ReadinessGates, corev1.PodReadinessGate{ConditionType: annotations.CommandWorks})
+}
 
 // Trusted reports whether the Pod's revision has passed its trial, or has needed none. A Pod that the
 // controller has not judged counts too, because it may be from before the workload had trials.

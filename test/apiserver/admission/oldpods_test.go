@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -65,6 +66,32 @@ func podFrom(ctx context.Context, owner metav1.Object, kind string, t corev1.Pod
 	return stored
 }
 
+// missedPod returns a running Pod that is like one from before the installation.
+func (s revisionSet) missedPod(ctx context.Context) *corev1.Pod {
+	GinkgoHelper()
+	p := podFrom(ctx, s, "ReplicaSet", templateWith(s.Labels))
+	p.Annotations = s.Spec.Template.Annotations
+	p.Status.Phase = corev1.PodRunning
+	Expect(objects.Status().Update(ctx, p)).To(Succeed())
+	return p
+}
+
+const (
+	commandWorks = "podlease.io/command-works"
+	serving      = `{"status":{"podIP":"10.0.0.7","conditions":[{"type":"Ready","status":"True"}]}}`
+	// stranded is what Kubernetes makes of a Pod on a dead machine.
+	stranded = `{"status":{"containerStatuses":[{"name":"app"}],"conditions":[{"type":"Ready","status":"False"}]}}`
+)
+
+func gateOf(ctx context.Context, p *corev1.Pod) func() (string, error) {
+	return func() (string, error) {
+		var now corev1.Pod
+		err := objects.Get(ctx, client.ObjectKeyFromObject(p), &now)
+		gate := podview.Condition(&now, commandWorks)
+		return string(gate.Status) + " " + gate.Reason, err
+	}
+}
+
 func waitFor(name string) OmegaMatcher {
 	return HaveKeyWithValue("podlease.io/conflict", ContainSubstring(name))
 }
@@ -86,13 +113,9 @@ var _ = Describe("A new Pod beside an old one that its lease does not stop", fun
 		Expect(next.Annotations).To(waitFor(oldSet.Name), "the Pod is paused from its creation")
 
 		reportRunning(ctx, next)
-		Eventually(func() (corev1.ConditionStatus, error) {
-			err := objects.Get(ctx, client.ObjectKeyFromObject(next), next)
-			return podview.Condition(next, "podlease.io/command-works").Status, err
-		}).Should(Equal(corev1.ConditionTrue))
+		Eventually(gateOf(ctx, next)).Should(HavePrefix("True"))
 
-		const serves = `{"status":{"podIP":"10.0.0.7","conditions":[{"type":"Ready","status":"True"}]}}`
-		Expect(patchStatus(ctx, admin, old, serves)).To(Succeed())
+		Expect(patchStatus(ctx, admin, old, serving)).To(Succeed())
 		oldSet.scaleDown(ctx)
 		Eventually(annotationsOf(ctx, next)).Should(And(waitFor(old.Name), waitFor("10.0.0.7")))
 
@@ -108,6 +131,70 @@ var _ = Describe("A new Pod beside an old one that its lease does not stop", fun
 		Entry("after the mode ask", "mode", "ask"),
 		Entry("after another lock", "mode", "worker", "lock", "former"),
 	)
+
+	DescribeTable("is not Ready while another old Pod does not end", func(ctx SpecContext, mode string) {
+		ns := namespace(ctx)
+		oldSet := newRevisionSet(ctx, ns, "1")
+		Expect(patchStatus(ctx, admin, oldSet.newPod(ctx), serving)).To(Succeed())
+		dead := oldSet.newPod(ctx)
+		Expect(patchStatus(ctx, admin, dead, stranded)).To(Succeed())
+		next := newRevisionSet(ctx, ns, "2", "mode", mode).newPod(ctx)
+		Expect(next.Spec.ReadinessGates).To(ConsistOf(HaveField("ConditionType", BeEquivalentTo(commandWorks))))
+
+		reportRunning(ctx, next)
+		Eventually(gateOf(ctx, next)).Should(Equal("False OldPodStuck"))
+		Eventually(eventsOf(ctx, next)).Should(ContainElement(MatchRegexp("^OldPodStuck: .*" + dead.Name)))
+		Expect(objects.Delete(ctx, dead, client.GracePeriodSeconds(0))).To(Succeed())
+		Eventually(gateOf(ctx, next)).Should(Equal("True OtherWorkloadActive"))
+	},
+		Entry("with podlease exec", "worker"),
+		Entry("without it", "ask"),
+	)
+
+	It("is not created by a rollout that deletes first, while an old Pod does not end", func(ctx SpecContext) {
+		ns := namespace(ctx)
+		labels := map[string]string{"app": "orders"}
+		d := &appsv1.Deployment{ObjectMeta: in(ns, "orders"), Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: templateWith(labels),
+		}}
+		Expect(objects.Create(ctx, d)).To(Succeed())
+		dead := newRevisionSet(ctx, ns, "1").newPod(ctx)
+		addMode := func(surge int32) error {
+			d.Spec.Template = templateWith(labels, "mode", "worker")
+			d.Spec.Strategy.RollingUpdate.MaxSurge = new(intstr.FromInt32(surge))
+			return objects.Update(ctx, d, client.DryRunAll)
+		}
+		Expect(addMode(0)).To(Succeed())
+		Expect(patchStatus(ctx, admin, dead, stranded)).To(Succeed())
+		Expect(addMode(0)).To(MatchError(MatchRegexp("the work would stop: .*" + dead.Name)))
+		Expect(addMode(1)).To(Succeed())
+	})
+
+	It("replaces the Pods that have missed the webhook, the last one when it is Ready", func(ctx SpecContext) {
+		ns := namespace(ctx)
+		set := newRevisionSet(ctx, ns, "1", "mode", "worker")
+		first, second := set.missedPod(ctx), set.missedPod(ctx)
+		next := set.newPod(ctx)
+		Expect(next.Annotations).To(Or(waitFor(first.Name), waitFor(second.Name)))
+		names := func() (names []string, err error) {
+			var pods corev1.PodList
+			err = objects.List(ctx, &pods, client.InNamespace(ns))
+			for _, p := range pods.Items {
+				names = append(names, p.Name)
+			}
+			return names, err
+		}
+
+		stopReplicas() // a new leader looks at once
+		startReplicas(ctx)
+		Eventually(names).Should(HaveLen(2))
+		reportRunning(ctx, next)
+		Eventually(gateOf(ctx, next)).Should(HavePrefix("True"))
+		Expect(names()).To(HaveLen(2))
+		Expect(patchStatus(ctx, admin, next, serving)).To(Succeed())
+		Eventually(names).Should(ConsistOf(next.Name))
+		Eventually(annotationsOf(ctx, next)).Should(contend())
+	})
 
 	It("lets exactly one of two waiting Pods with different locks contend", func(ctx SpecContext) {
 		ns := namespace(ctx)

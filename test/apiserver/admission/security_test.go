@@ -387,6 +387,37 @@ var _ = Describe("A stolen token of the controller", Ordered, ContinueOnFailure,
 		Entry("its readiness", `{"status":{"conditions":[{"type":"Ready","status":"False"}]}}`),
 	)
 
+	It("deletes only the Pods of sets that ask for podlease exec and lack the sidecar", func(ctx SpecContext) {
+		remove := func(p *corev1.Pod) error {
+			return thief.CoreV1().Pods(ns).Delete(ctx, p.Name, metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}})
+		}
+		worker := newRevisionSet(ctx, ns, "1", "mode", "worker")
+		Expect(remove(worker.missedPod(ctx))).To(Succeed())
+		Expect(remove(newRevisionSet(ctx, ns, "2", "on-loss", "exec").missedPod(ctx))).To(Succeed())
+
+		changed := func(p *corev1.Pod, change func()) *corev1.Pod {
+			change()
+			Expect(objects.Update(ctx, p)).To(Succeed())
+			return p
+		}
+		orphan, ofJob, declined, labelled := worker.missedPod(ctx), worker.missedPod(ctx), worker.missedPod(ctx),
+			newRevisionSet(ctx, ns, "3").newPod(ctx)
+		for name, p := range map[string]*corev1.Pod{
+			"with the sidecar":      worker.newPod(ctx),
+			"without podlease exec": newRevisionSet(ctx, ns, "4", "mode", "ask").missedPod(ctx),
+			"without an owner":      changed(orphan, func() { orphan.OwnerReferences = nil }),
+			"of a Job":              changed(ofJob, func() { ofJob.OwnerReferences[0].Kind = "Job" }),
+			"that declines":         changed(declined, func() { declined.Labels["podlease.io/inject"] = "false" }),
+			"of another program": changed(labelled, func() {
+				labelled.Labels["app.kubernetes.io/managed-by"] = "podlease-controller"
+			}),
+		} {
+			Expect(remove(p)).To(MatchError(ContainSubstring("may delete only Pods")), "a Pod "+name)
+		}
+		Expect(admin.CoreV1().Pods(ns).DeleteCollection(ctx, metav1.DeleteOptions{},
+			metav1.ListOptions{LabelSelector: "pod-template-hash"})).To(Succeed(), "other specs count such Pods")
+	})
+
 	It("changes no Pod without the sidecar", func(ctx SpecContext) {
 		plain, err := create(ctx, ns, plainPod())
 		Expect(err).NotTo(HaveOccurred())

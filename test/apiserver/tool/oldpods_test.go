@@ -1,6 +1,8 @@
 package tool_test
 
 import (
+	"fmt"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -42,6 +44,16 @@ var _ = Describe("A Pod that waits for an old one", func() {
 		Expect(doctor().of("waits-for-old-pod")).To(And(
 			HaveField("Verdict", "warning"), HaveField("Found", And(says, ContainSubstring("node7 is silent")))))
 		setReady("True")
+
+		waitFor := func(old string) {
+			patch := fmt.Sprintf(`{"metadata":{"annotations":{"podlease.io/conflict":%q}}}`, old)
+			Expect(pods.Patch(ctx, "web-new", types.MergePatchType, []byte(patch), metav1.PatchOptions{})).
+				Error().NotTo(HaveOccurred())
+		}
+		waitFor(`{"oldPod":"web-old","stuck":"web-dead"}`)
+		Expect(doctor().of("waits-for-old-pod")).To(And(
+			HaveField("Verdict", "warning"), HaveField("Found", ContainSubstring("old Pod web-dead"))))
+		waitFor(`{"oldPod":"web-old"}`)
 
 		paused := podlease(ctx, "pause", "--timeout=1s", "-n", ns, "web")
 		Expect(paused.code).To(Equal(1), "the old app still works")
