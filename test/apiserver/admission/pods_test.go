@@ -381,15 +381,13 @@ var _ = Describe("A workload", func() {
 		}
 	})
 
-	It("gets a warning for a typo and for an annotation in the wrong place", func(ctx SpecContext) {
+	It("is refused for a typo, and gets a warning for an annotation in the wrong place", func(ctx SpecContext) {
 		c, w := withWarnings()
 		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: selector, Template: template("qourum", "x")}}
 		d.Name, d.Annotations = "x", map[string]string{"podlease.io/on-loss": "exec"}
 		_, err := c.AppsV1().Deployments(namespace(ctx)).Create(ctx, d, metav1.CreateOptions{})
-		Expect(err).NotTo(HaveOccurred())
-		Expect(w.String()).To(And(
-			ContainSubstring("did you mean podlease.io/quorum?"),
-			ContainSubstring("put it under spec.template.metadata.annotations")))
+		Expect(err).To(MatchError(ContainSubstring("did you mean podlease.io/quorum?")))
+		Expect(w.String()).To(ContainSubstring("put it under spec.template.metadata.annotations"))
 	})
 
 	It("gets a warning with the modes until something follows the role", func(ctx SpecContext) {

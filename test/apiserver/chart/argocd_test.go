@@ -66,7 +66,10 @@ func TestADependencyComesBeforeTheWorkloadsAndAfterWhatItNeeds(t *testing.T) {
 	} {
 		g := NewWithT(t)
 		got := annotationsOf(t, parent, "--set=podlease."+value)
-		for _, name := range []string{"Deployment/podlease-controller", "StatefulSet/podlease-redis-default"} {
+		for _, name := range []string{
+			"Deployment/podlease-controller", "StatefulSet/podlease-redis-default",
+			"ValidatingWebhookConfiguration/podlease", // it refuses workloads until the controller runs
+		} {
 			g.Expect(got[name]).To(HaveKeyWithValue(syncWave, want.pods), value)
 			delete(got, name)
 		}

@@ -62,12 +62,14 @@ func specsOfAdmission(shop workload, plainPod **corev1.Pod) {
 			rolledOut(ctx, controller)
 			late.kubectl(ctx, "delete", "deployment,service", late.name, "--ignore-not-found")
 		})
+		late.deploy(ctx, 0, "inject", "true")
 		kubectl(ctx, "--namespace", system, "scale", controller, "--replicas=0")
 		kubectl(ctx, "--namespace", system, "wait", "--for=delete", "pod",
 			"--selector=app.kubernetes.io/component=controller", "--timeout=2m")
 		expectUntouched(ctx, shop, *plainPod)
 
-		late.deploy(ctx, 1, "inject", "true")
+		Expect(dryRunOfDeployment(ctx, late)).To(MatchError(ContainSubstring(`failed calling webhook "check.podlease.io"`)))
+		late.kubectl(ctx, "scale", "deployment", late.name, "--replicas=1")
 		failure := func() string {
 			return late.kubectl(ctx, "get", "replicasets", "--selector=app=late", "--output",
 				"jsonpath={.items[*].status.conditions[?(@.type=='ReplicaFailure')].message}")

@@ -120,7 +120,7 @@ func specsOfUpgradeAndUninstall(shop workload) {
 		}
 		report("new certificate authority and certificate in use", "%v", (boottime.Now() - start).Round(time.Second))
 		admitted, err := endStream()
-		Expect(err).NotTo(HaveOccurred(), "the API server refused a Pod during the upgrade")
+		Expect(err).NotTo(HaveOccurred(), "the API server refused a write during the upgrade")
 		report("Pods admitted during the upgrade (dry runs)", "%d", admitted)
 
 		start = boottime.Now()
@@ -175,8 +175,16 @@ func expectNoNewPod(ctx context.Context, w workload) {
 	Expect(w.pods(ctx)).To(HaveLen(3))
 }
 
-// streamOfPods creates injected Pods in dry runs, until end is called. end returns the number of
-// Pods and the first error.
+// dryRunOfDeployment creates a Deployment with the sidecar in a dry run.
+func dryRunOfDeployment(ctx context.Context, w workload) error {
+	w.name = "dry-run"
+	_, err := client.AppsV1().Deployments(w.namespace).Create(ctx, w.deployment(1, w.template("inject", "true")),
+		metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	return err
+}
+
+// streamOfPods creates injected Pods and their Deployments in dry runs, until end is called. end
+// returns the number of Pods and the first error.
 func streamOfPods(ctx context.Context, w workload) (end func() (int, error)) {
 	t := w.template("inject", "true")
 	pod := &corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}
@@ -188,6 +196,9 @@ func streamOfPods(ctx context.Context, w workload) (end func() (int, error)) {
 		defer close(failed)
 		for ctx.Err() == nil {
 			_, err := client.CoreV1().Pods(w.namespace).Create(ctx, pod, dryRun)
+			if err == nil {
+				err = dryRunOfDeployment(ctx, w)
+			}
 			if ctx.Err() != nil {
 				return
 			}

@@ -31,6 +31,9 @@ type helmRelease struct {
 
 const ownValues = "values.yaml"
 
+// smallForwarder leaves room for all Pods on a machine with two cores. podlease refuses it before the mode.
+const smallForwarder = `{"podAnnotations": {"podlease.io/forward-cpu": "60m"}}`
+
 func install(s *side, c chart) *helmRelease {
 	r := &helmRelease{side: s, chart: c, dir: s.t.TempDir()}
 	s.workload.Kind, s.workload.Metadata.Name = cmp.Or(c.kind, "Deployment"), c.name
@@ -43,13 +46,13 @@ func install(s *side, c chart) *helmRelease {
 		r.set(`affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, preference: %s}]}}`,
 			nodeTerm("In", doomedNode))
 	}
-	r.set("podAnnotations: {podlease.io/forward-cpu: 60m}") // so that a node with two cores has room for all Pods
 	r.set("journal: %s", r.journal.Dir)
 	if c.values != "" {
 		r.set("%s", c.values)
 	}
 	if s.withPodlease && c.podleaseValues != "" {
 		r.set("%s", c.podleaseValues)
+		r.set(smallForwarder)
 	}
 	r.merge(adopt.ValuesFile, []byte("{}"))
 	r.upgrade("--install")
@@ -164,6 +167,9 @@ func (r *helmRelease) follow(step adopt.Step) {
 		values, err := json.Marshal(step.Values)
 		r.Expect(err).NotTo(HaveOccurred())
 		r.merge(adopt.ValuesFile, values)
+		if strings.Contains(string(values), "podlease.io/mode") {
+			r.merge(adopt.ValuesFile, []byte(smallForwarder))
+		}
 	}
 	for _, command := range step.Commands {
 		r.shell(command)
