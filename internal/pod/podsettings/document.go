@@ -13,8 +13,8 @@ All keys begin with ` + "`podlease.io/`" + `. Write them on the **Pod template**
 (` + "`spec.template.metadata.annotations`" + `), not on the Deployment itself. Values are strings: write
 ` + "`\"true\"`, not `true`" + `. Write durations like ` + "`10s`, `500ms` or `1m30s`" + `.
 
-The webhook refuses a wrong value, and warns about an unknown key. Without ` + "`podlease.io/mode`" + ` or
-` + "`podlease.io/inject`" + `, the other keys have no effect.
+The webhook refuses a wrong value. It also refuses a workload's new key that is unknown, or that has no
+effect without ` + "`podlease.io/mode`" + ` or ` + "`podlease.io/inject`" + `. A Pod gets only a warning for such a key.
 `
 
 // codeQuote matches a single quote, except for an apostrophe inside a word.
@@ -47,14 +47,16 @@ DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each oth
 
 ### Refused writes
 
-podlease refuses a write of a workload if work could be doubled or lost.
+podlease refuses these writes of a workload, because work could be doubled or lost.
 
 | the write | add or change |
 | --- | --- |
-| leaves several Pods of a 'worker' or 'server' without the sidecar | scale to 1 first, or set 'inject: "false"' |
+| removes 'mode', 'inject' or 'on-loss: exec', so that several Pods would work | scale to 1 first, or set 'inject: "false"' |
+| adds replicas to such a workload while it has 'inject: "false"' | [bring podlease back](../runbook.md#bring-podlease-back), or remove the mode |
+| brings an unknown key, or a setting to a workload without the sidecar | the right key, or the mode in the same write |
 | misplaces or misspells the key 'mode', 'lock' or 'app-container' | the right key, on the Pod template |
 | leaves open which container gets 'podlease exec' | 'app-container' |
-| gives a CronJob the lock of [another job](../cron.md) | the mode 'worker', or 'run-id: schedule' on each true copy |
+| gives the mode 'cron' [another lock than its default](../cron.md) | the mode 'worker', or 'run-id: schedule' on each true copy |
 | gives workloads of two kinds one default lock | 'lock': the present name for a replacement, otherwise a new one |
 | has standbys and 'volumeClaimTemplates' | a shared claim, or 'accept: volume/NAME' |
 | has standbys, and a 'preStop' hook that does more than sleep | 'stop-signal', the command, or 'accept: hook/preStop' |
@@ -68,10 +70,33 @@ podlease refuses a write of a workload if work could be doubled or lost.
 - podlease refuses only the write that brings the cause. A stored workload gets a warning, also from
   'podlease doctor'. You can still update it, scale it, and undo a remedy. A write that adds the
   first standby brings each hook and volume.
-- A workload with a controlling owner, or with the label 'velero.io/restore-name', gets only the
-  warning.
-- A policy of the API server enforces the first row, unless the workload has 0 replicas. The webhook
-  enforces the others, but not while the controller is down. Neither sees 'kubectl scale'.
+- A policy of the API server enforces the first two rows. The webhook enforces the others, so some
+  writes [fail while the controller is down](../install.md#when-the-controller-is-down).
+
+### What passes unchecked
+
+Run 'podlease doctor' after such a write, because it judges each stored workload.
+
+| the write | what podlease does |
+| --- | --- |
+| comes before the webhook, as in [a parent chart's first installation](../platforms.md#as-a-dependency) | no check |
+| is outside 'webhook.namespaceSelector' | no check, and no sidecar |
+| is of a Pod or another kind, such as a ReplicaSet or an Argo Rollout | refuses only [wrong Pods](#pods-that-the-webhook-refuses) |
+| is 'kubectl scale', or comes from an autoscaler | no check, also with 'inject: "false"' |
+| brings no key and changes no template, while the controller is down | applies only the policy |
+| is any write while the controller is down, with 'webhook.failurePolicy=Ignore' | applies only the policy |
+| brings or changes the label 'velero.io/restore-name' | warns, and skips the policy |
+| is of a Job with a controlling owner, such as a CronJob | warns |
+| removes 'inject: "false"' from a template | warns: its keys and parts count as stored |
+| replaces the mode by 'inject: "true"' alone | warns |
+| deletes a workload, and creates it without the mode, as 'kubectl replace --force' does | no check |
+| renames a workload that has [its default lock](#the-default-lock-name) | no check |
+| is of a Service, also later in the same apply | no check |
+| has the sidecar, and misplaces a key other than 'mode', 'lock' or 'app-container' | warns |
+| misspells the prefix 'podlease.io/' of such a key | ignores the key |
+
+podlease also believes what you declare. It cannot tell whether an accepted part is harmless, whether
+CronJobs with 'run-id' are copies, or whether an app with 'ask' or 'inject' alone obeys its role.
 
 ### Pods that the webhook refuses
 
