@@ -120,13 +120,18 @@ func (a adoption) writeParts(w io.Writer) {
 		if part.Accepted {
 			item += " (accepted)"
 		}
-		items = append(items, item+": "+part.Effect)
+		item += ": " + part.Effect
+		if part.Remedy != "" && !part.Accepted {
+			item += ": " + part.Remedy
+		}
+		items = append(items, item)
 		acceptable = append(acceptable, part.Name)
 		unaccepted = unaccepted || !part.Accepted
 		blocksStandby = blocksStandby || !part.Acceptable
 	}
 	writeList(w, "Each standby would have these parts too:", items)
 	switch {
+	case len(a.Blockers) > 0:
 	case blocksStandby:
 		fmt.Fprintln(w, "  A standby may not start, so the steps add no replica.")
 	case unaccepted:

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/podlease/podlease/internal/admission/advice"
@@ -45,7 +44,7 @@ func TestPartsDependOnWhereThePodsRun(t *testing.T) {
 	}
 }
 
-func TestApplyWarnsAboutAPartOnlyIfAPodCanStandBy(t *testing.T) {
+func TestApplyWarnsAboutADeviceOnlyIfAPodCanStandBy(t *testing.T) {
 	for _, tc := range []struct {
 		mode     string
 		replicas int32
@@ -58,9 +57,10 @@ func TestApplyWarnsAboutAPartOnlyIfAPodCanStandBy(t *testing.T) {
 		{"ask", 2, appsv1.RollingUpdateDeploymentStrategyType, false},
 	} {
 		d := deployment(tc.replicas, nil, "mode", tc.mode)
-		d.Spec.Strategy.Type, d.Spec.Template.Spec.InitContainers = tc.strategy, []corev1.Container{{Name: "migrate"}}
+		d.Spec.Strategy.Type = tc.strategy
+		d.Spec.Template.Spec.HostPID = true
 		hints, refusal := strings.Join(check(t, d).Hints, "\n"), check(t, d).Refusal
-		if strings.Contains(hints, "container/migrate: ") != tc.warns || refusal != nil {
+		if strings.Contains(hints, "device/host: ") != tc.warns || refusal != nil {
 			t.Errorf("%+v: hints %q, refusal %v", tc, hints, refusal)
 		}
 	}

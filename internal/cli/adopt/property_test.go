@@ -21,6 +21,8 @@ import (
 type piece struct {
 	// part is the name under which a user accepts the piece. It is empty if the piece is harmless.
 	part string
+	// refused means that the part needs podlease.io/accept.
+	refused bool
 	// claim has the access mode of the claim that is named like the volume.
 	claim string
 
@@ -42,18 +44,19 @@ func pieces() []piece {
 		claim("", "readwriteonce", "ReadWriteOnce"),
 		claim("volume/readwriteoncepod", "readwriteoncepod", "ReadWriteOncePod"),
 		claim("volume/unseen", "unseen", ""),
-		{part: "container/migrate", init: "{name: migrate}"},
-		{part: "container/replicate", init: "{name: replicate, restartPolicy: Always}"},
-		{part: "container/clock", container: "{name: clock}"},
-		{part: "volume/state", volume: "{name: state, emptyDir: {}}", mount: "{name: state, mountPath: /tmpfiles}"},
-		{part: "volume/host", volume: "{name: host, hostPath: {path: /srv}}"},
+		{part: "container/migrate", refused: true, init: "{name: migrate}"},
+		{part: "container/replicate", refused: true, init: "{name: replicate, restartPolicy: Always}"},
+		{part: "container/clock", refused: true, container: "{name: clock}"},
+		{part: "volume/state", refused: true,
+			volume: "{name: state, emptyDir: {}}", mount: "{name: state, mountPath: /tmpfiles}"},
+		{part: "volume/host", refused: true, volume: "{name: host, hostPath: {path: /srv}}"},
 		{part: "volume/disk", volume: "{name: disk, iscsi: {lun: 0}}"},
-		{part: "volume/own", volume: "{name: own, ephemeral: {}}"},
+		{part: "volume/own", refused: true, volume: "{name: own, ephemeral: {}}"},
 		{part: "device/example.com/gpu", app: "resources: {limits: {cpu: 1, example.com/gpu: 1}}"},
 		{part: "device/fpga", pod: "resourceClaims: [{name: fpga}]"},
 		{part: "device/host", app: "securityContext: {privileged: true}"},
 		{part: "hostPort/53", port: "{containerPort: 53, hostPort: 53, protocol: UDP}"},
-		{part: "address/networks", annotation: "k8s.v1.cni.cncf.io/networks: lan"},
+		{part: "address/networks", refused: true, annotation: "k8s.v1.cni.cncf.io/networks: lan"},
 	}
 }
 
@@ -215,6 +218,12 @@ func TestNoReplicaBesideAnUnknownPartAndNoStandbyThatClientsReachInVain(t *testi
 		plan, cluster := adopt.Decide(facts, g.wish), objectsOf(t, facts)
 		fail := func(format string, args ...any) {
 			t.Fatalf("seed %d: %s, with %+v for\n%s\n%+v", seed, fmt.Sprintf(format, args...), g.wish, g.text, plan)
+		}
+		refused := slices.ContainsFunc(g.pieces, func(p piece) bool {
+			return p.refused && !slices.Contains(g.wish.Accept, p.part)
+		})
+		if refused && len(plan.Steps) > 0 {
+			fail("the plan has steps beside a part that needs accept")
 		}
 		if len(plan.Blockers) > 0 {
 			continue
