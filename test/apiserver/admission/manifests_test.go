@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -52,8 +53,12 @@ var _ = It("No manifest of the manual, the examples or the cluster suites is ref
 			if len(manifests) == 0 {
 				continue
 			}
+			// Helm and kustomize write Services first, and only then does the webhook judge them.
+			isService := func(o *unstructured.Unstructured) bool { return o.GetKind() == "Service" }
+			others := slices.DeleteFunc(slices.Clone(manifests), isService)
+			services := slices.DeleteFunc(manifests, func(o *unstructured.Unstructured) bool { return !isService(o) })
 			ns := namespace(ctx)
-			for _, o := range manifests {
+			for _, o := range slices.Concat(services, others) {
 				o.SetNamespace(ns)
 				// The suites complete some manifests, so the API server itself may refuse one.
 				switch err := objects.Create(ctx, o); {

@@ -29,8 +29,9 @@ func mosquittoExample(a *app) {
 }
 
 func mosquittoUnderExec(a *app) {
-	// The patch also reaches the Deployment of the clients, which has two containers.
-	a.apply(mosquittoManifest, annotation("mode: worker"),
+	// The patch also reaches the Deployment of the clients, which has two containers. The Service gets its
+	// selector before a client counts.
+	a.apply(mosquittoManifest, annotation("mode: worker"), annotation("accept: 'container/publisher,service/mosquitto'"),
 		"template: {metadata: {annotations: {kubectl.kubernetes.io/default-container: subscriber}}}")
 	a.kubectl("set", "selector", "service/mosquitto", "app=mosquitto,podlease.io/role=active")
 	a.expectOneBroker()

@@ -33,11 +33,13 @@ func (w workload) manifestOfRecipe() (string, error) {
 	}
 	objects := strings.Split(recipe, separator)
 	last := len(objects) - 1
-	object, pod := w.emptyObject()
+	object, template := w.emptyObject()
 	if err := yaml.UnmarshalStrict([]byte(objects[last]), object); err != nil {
 		return "", fmt.Errorf("the recipe %q: %w", w.Recipe, err)
 	}
 
+	template.Annotations["podlease.io/accept"] = "volume/journal"
+	pod := &template.Spec
 	journal := corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: w.Journal}}
 	pod.Volumes = []corev1.Volume{{Name: "journal", VolumeSource: journal}}
 	app := &pod.Containers[0]
@@ -53,11 +55,11 @@ func (w workload) manifestOfRecipe() (string, error) {
 	return strings.Join(objects, separator), err
 }
 
-func (w workload) emptyObject() (runtime.Object, *corev1.PodSpec) {
+func (w workload) emptyObject() (runtime.Object, *corev1.PodTemplateSpec) {
 	if w.StatefulSet {
 		set := &appsv1.StatefulSet{}
-		return set, &set.Spec.Template.Spec
+		return set, &set.Spec.Template
 	}
 	deployment := &appsv1.Deployment{}
-	return deployment, &deployment.Spec.Template.Spec
+	return deployment, &deployment.Spec.Template
 }

@@ -76,7 +76,7 @@ var charts = []chart{
 	},
 	{
 		name: "postgres", helm: "helm", claim: "ReadWriteMany", user: postgresUser,
-		flags: []string{"--stop-signal=INT"}, gain: adopt.Nothing,
+		flags: []string{"--stop-signal=INT"}, gain: adopt.FailOver,
 		upgrade: restartsOnce, deadMachine: limits{backWithin: 2 * time.Minute},
 	},
 	{

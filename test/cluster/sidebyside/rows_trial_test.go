@@ -98,7 +98,8 @@ func trialOf(d time.Duration, why string) bound {
 
 var readinessProbe = container("readinessProbe: {httpGet: {port: http}, periodSeconds: 2}")
 
-const twoServers = "{replicaCount: 2, podAnnotations: {podlease.io/mode: server}}"
+const twoServers = "{replicaCount: 2, podAnnotations: {podlease.io/mode: server, " +
+	"podlease.io/accept: container/check-config}}"
 
 // These rows check that a rollout ends as it does without podlease.
 var _ = add(

@@ -14,7 +14,7 @@ spec:
   template:
     metadata:
       labels: {app: site}
-      annotations: {podlease.io/mode: server, podlease.io/app-container: app}
+      annotations: {podlease.io/mode: server, podlease.io/app-container: app, podlease.io/accept: container/proxy}
     spec:
       containers:
       - name: app

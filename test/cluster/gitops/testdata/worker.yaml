@@ -14,6 +14,7 @@ spec:
       annotations:
         podlease.io/inject: "true"
         podlease.io/on-loss: exec
+        podlease.io/accept: volume/journal
         {{- if .Forward}}
         podlease.io/forward: http
         podlease.io/forward-cpu: 100m

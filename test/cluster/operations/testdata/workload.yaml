@@ -2,7 +2,8 @@
 {{- define "port" }}{{ if .ByNumber }}8080{{ else }}http{{ end }}{{ end }}
 {{- define "pod" }}
       {
-        metadata: {labels: {app: {{ .Name }}}, annotations: { {{ .Annotations }} }},
+        metadata: {labels: {app: {{ .Name }}}, annotations: {
+          {{- with .Annotations }} {{ . }}, podlease.io/accept: "volume/journal,container/exporter" {{ end }}}},
         spec: {
           priorityClassName: "{{ if .Important }}important{{ end }}",
           restartPolicy: {{ if .Cron }}Never{{ else }}Always{{ end }},

@@ -69,7 +69,7 @@ spec:
   template:
     metadata:
       labels: {app: worker}
-      annotations: {podlease.io/inject: "true", podlease.io/on-loss: exec}
+      annotations: {podlease.io/inject: "true", podlease.io/on-loss: exec, podlease.io/accept: volume/journal}
     spec:
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       volumes: [{name: tasks, configMap: {name: tasks}}, {name: journal, hostPath: {path: /JOURNAL}}]

@@ -8,7 +8,7 @@ spec:
   template:
     metadata:
       labels: {app: app}
-      annotations: {podlease.io/inject: "true"}
+      annotations: {podlease.io/inject: "true", podlease.io/accept: volume/journal}
     spec:
       volumes: [{name: journal, hostPath: {path: /JOURNAL}}]
       containers:

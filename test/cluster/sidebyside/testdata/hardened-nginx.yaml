@@ -42,7 +42,7 @@ spec:
   template:
     metadata:
       labels: {app: nginx}
-      annotations: {podlease.io/mode: server, podlease.io/stop-signal: QUIT}
+      annotations: {podlease.io/mode: server, podlease.io/stop-signal: QUIT, podlease.io/accept: volume/journal}
     spec:
       volumes: [{name: conf, configMap: {name: nginx}}, {name: journal, hostPath: {path: /JOURNAL}}]
       containers:

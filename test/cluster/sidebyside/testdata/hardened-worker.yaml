@@ -9,7 +9,7 @@ spec:
   template:
     metadata:
       labels: {app: worker}
-      annotations: {podlease.io/mode: worker}
+      annotations: {podlease.io/mode: worker, podlease.io/accept: volume/journal}
     spec:
       volumes: [{name: journal, hostPath: {path: /JOURNAL}}]
       containers:

@@ -33,6 +33,7 @@ spec:
         podlease.io/on-loss: exec
         podlease.io/app-container: php
         podlease.io/forward: http
+        podlease.io/accept: container/nginx
     spec:
       volumes: [{name: site, configMap: {name: site}}]
       containers:

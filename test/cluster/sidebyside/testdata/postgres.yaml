@@ -8,7 +8,7 @@ spec:
   template:
     metadata:
       labels: {app: postgres}
-      annotations: {podlease.io/inject: "true", podlease.io/on-loss: exec}
+      annotations: {podlease.io/inject: "true", podlease.io/on-loss: exec, podlease.io/accept: volume/journal}
     spec:
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       volumes: [{name: journal, hostPath: {path: /JOURNAL}}]

@@ -9,7 +9,7 @@ spec:
   template:
     metadata:
       labels: {app: worker}
-      annotations: {podlease.io/inject: "true", podlease.io/on-loss: exec}
+      annotations: {podlease.io/inject: "true", podlease.io/on-loss: exec, podlease.io/accept: volume/journal}
     spec:
       volumes: [{name: journal, hostPath: {path: /JOURNAL}}]
       containers:

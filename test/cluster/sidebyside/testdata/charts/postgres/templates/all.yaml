@@ -24,8 +24,8 @@ spec:
       {{- end }}
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
-      initContainers:
-      - name: migrate
+      containers:
+      - name: postgres
         image: localhost/debian-apps:sigint
         command:
         - sh
@@ -43,12 +43,7 @@ spec:
           SQL
           sleep 1
           /journal/note ended
-        env: [{name: PGDATA, value: /journal/data}]
-        volumeMounts: [{name: data, mountPath: /journal}]
-      containers:
-      - name: postgres
-        image: localhost/debian-apps:sigint
-        command: [sh, -c, "exec /usr/lib/postgresql/*/bin/postgres -h '*' -k '' -c fsync=off -c jit=off"]
+          exec ./postgres -h '*' -k '' -c fsync=off -c jit=off
         env: [{name: PGDATA, value: /journal/data}]
         ports: [{name: sql, containerPort: 5432}]
         readinessProbe:
