@@ -114,7 +114,7 @@ func writeValues(w io.Writer, indent string, values adopt.Tree) error {
 // whether --accept would let the steps add a standby.
 func (a adoption) writeParts(w io.Writer) {
 	var items, acceptable []string
-	unaccepted, blocksStandby := false, false
+	var refused, unaccepted, blocksStandby bool
 	for _, part := range a.Parts {
 		item := part.Name
 		if part.Accepted {
@@ -123,15 +123,20 @@ func (a adoption) writeParts(w io.Writer) {
 		item += ": " + part.Effect
 		if part.Remedy != "" && !part.Accepted {
 			item += ": " + part.Remedy
+			refused = true
 		}
 		items = append(items, item)
-		acceptable = append(acceptable, part.Name)
+		if part.Acceptable {
+			acceptable = append(acceptable, part.Name)
+		}
 		unaccepted = unaccepted || !part.Accepted
 		blocksStandby = blocksStandby || !part.Acceptable
 	}
 	writeList(w, "Each standby would have these parts too:", items)
 	switch {
-	case len(a.Blockers) > 0:
+	case refused:
+		fmt.Fprintf(w, "  If a standby with these parts does no harm, run adopt again with:\n    --accept=%s\n",
+			plaintext.Escape(strings.Join(acceptable, ",")))
 	case blocksStandby:
 		fmt.Fprintln(w, "  A standby may not start, so the steps add no replica.")
 	case unaccepted:

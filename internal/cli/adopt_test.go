@@ -365,13 +365,13 @@ func TestAdoptNeedsNoAppForTheModeAsk(t *testing.T) {
 	}
 }
 
-func TestAdoptAddsAStandbyBesideAPartOnlyWithTheFlagThatItPrints(t *testing.T) {
+func TestAdoptPrintsStepsBesideAPartOnlyWithTheFlagThatItPrints(t *testing.T) {
 	text := fmt.Sprintf(chart, "127.0.0.1:1/operator") + "      initContainers: [{name: a}, {name: b}]\n"
 	args := []string{"adopt", "--command=/manager", "-f", writeFile(t, "chart.yaml", text)}
 	const flag, standby = "--accept=container/a,container/b", `"replicas":2`
 	code, stdout, _ := podlease(t, nil, args...)
-	if code != 0 || !strings.Contains(stdout, flag) || strings.Contains(stdout, standby) {
-		t.Errorf("exit code %d, want 0, the flag %s and no standby:\n%s", code, flag, stdout)
+	if code != 1 || !strings.Contains(stdout, flag+"\n") || strings.Contains(stdout, "kubectl") {
+		t.Errorf("exit code %d, want 1, the flag %s and no steps:\n%s", code, flag, stdout)
 	}
 	code, stdout, _ = podlease(t, nil, append(args, flag)...)
 	if code != 0 || !strings.Contains(stdout, "You gain a fail-over") || !strings.Contains(stdout, standby) {

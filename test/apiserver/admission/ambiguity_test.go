@@ -30,6 +30,7 @@ var (
 	cronJob    = orders("CronJob").keys("mode: cron")
 	sharedCron = cronJob.keys("lock: NS/database")
 	copiedCron = sharedCron.keys("run-id: schedule")
+	reloading  = worker("Deployment").containers(reloader, appContainer).keys("accept: container/reloader")
 	httpServer = orders("Deployment").keys("mode: server").app("ports: [{name: http, containerPort: 8080}]")
 )
 
@@ -107,8 +108,7 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 
 	Entry("a guessed app", nil, worker("Deployment").containers(reloader, appContainer),
 		`"reloader", is the app.* set podlease.io/app-container to one of reloader, app`,
-		worker("Deployment").containers(reloader, appContainer).keys("app-container: app"),
-		worker("Deployment").containers("name: kube-rbac-proxy, image: proxy", appContainer)),
+		reloading.keys("app-container: app"), worker("Deployment").containers("name: kube-rbac-proxy, image: proxy", appContainer)),
 
 	Entry("the mode cron with a chosen lock", nil, sharedCron,
 		`the others skip theirs.* different jobs, use the mode "worker".* add podlease.io/run-id: schedule`,
@@ -121,13 +121,12 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 	Entry("a Job with a DaemonSet's name", []draft{worker("DaemonSet")}, worker("Job"), "DaemonSet orders has the same"),
 
 	Entry("standbys with their own volumes", nil, worker("StatefulSet").spec(ownClaims),
-		"volume/data: .* a claim that all Pods share.* add volume/data to podlease.io/accept",
+		"volume/data: .* a claim that all Pods share",
 		worker("StatefulSet").spec(ownClaims).keys("accept: volume/data"),
-		worker("StatefulSet").spec(ownClaims).spec("replicas: 1"), worker("StatefulSet").spec(ownClaims).keys("mode: ask")),
-	Entry("a preStop hook, and a standby in a rollout", nil, worker("Deployment").app(saves).spec("replicas: 1"),
-		"hook/preStop: .* podlease.io/stop-signal.* add hook/preStop to podlease.io/accept",
+		worker("StatefulSet").spec(ownClaims).keys("mode: ask")),
+	Entry("a preStop hook, even for one replica", nil, single.app(saves),
+		"hook/preStop: .* podlease.io/stop-signal",
 		worker("Deployment").app(saves).keys("accept: 'volume/data, hook/preStop'"),
-		worker("Deployment").app(saves).spec("replicas: 1, "+recreates),
 		worker("Deployment").app("lifecycle: {preStop: {exec: {command: [/bin/bash, -ec, exec sleep 5]}}}")),
 	Entry("a postStart hook", nil, worker("DaemonSet").app("lifecycle: {postStart: {httpGet: {port: 80}}}"),
 		"hook/postStart: .* into the command"),
@@ -159,16 +158,16 @@ var _ = DescribeTable("An update is refused only for what it brings",
 	Entry("a second hook", []draft{worker("Deployment").app(saves).keys("accept: hook/preStop")},
 		worker("Deployment").app("lifecycle: {postStart: {exec: {command: [warm]}}, preStop: {exec: {command: [save]}}}"),
 		"hook/postStart"),
-	Entry("the first standby beside a volume", []draft{worker("StatefulSet").spec(ownClaims).spec("replicas: 1")},
+	Entry("the first standby beside a volume",
+		[]draft{worker("StatefulSet").spec(ownClaims).spec("replicas: 1").meta(restored)},
 		worker("StatefulSet").spec(ownClaims), "volume/data"),
 	Entry("podlease comes back after an outage",
 		[]draft{worker("Deployment").app(saves).keys("inject: 'false'").spec("replicas: 1, " + recreates)},
 		worker("Deployment").app(saves).spec("replicas: 1"), ""),
 	Entry("a guess that finds the present app",
-		[]draft{worker("Deployment")}, worker("Deployment").containers(appContainer, reloader), ""),
+		[]draft{worker("Deployment")}, reloading.containers(appContainer, reloader), ""),
 	Entry("a guess that finds another container",
-		[]draft{worker("Deployment").containers(reloader, appContainer).keys("app-container: app")},
-		worker("Deployment").containers(reloader, appContainer), "app-container"),
+		[]draft{reloading.keys("app-container: app")}, reloading, "app-container"),
 	Entry("a guess that now decides about the command",
 		[]draft{worker("Deployment").containers(appContainer, reloader).keys("mode: ask")},
 		worker("Deployment").containers(appContainer, reloader), "app-container"),
@@ -251,8 +250,7 @@ var _ = DescribeTable("The second step must wait for the end of the old Pod",
 
 var _ = It("An accepted part gets no note, and one answer names each refused part", func(ctx SpecContext) {
 	s, set := among(ctx), worker("StatefulSet").spec(ownClaims).app(saves).pod(migrates)
-	Expect(s.put(set)).To(And(refusal("hook/preStop"), MatchError(ContainSubstring("volume/data"))))
-	Expect(s.warnings.String()).To(ContainSubstring("container/charge"))
+	Expect(s.put(set)).To(refusalOf("container/charge,hook/preStop,volume/data", "container/charge: "))
 	Expect(s.put(set.keys("accept: 'container/charge,hook/preStop,volume/data'"))).To(Succeed())
 	Expect(s.warnings.String()).To(BeEmpty())
 })

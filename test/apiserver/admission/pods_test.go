@@ -408,7 +408,7 @@ var _ = Describe("A workload", func() {
 		Expect(w.String()).To(BeEmpty())
 	})
 
-	It("gets the hint about its Service once, with on-loss: exec", func(ctx SpecContext) {
+	It("gets no hint about a Service that does not exist, with on-loss: exec", func(ctx SpecContext) {
 		c, w := withWarnings()
 		deployments := c.AppsV1().Deployments(namespace(ctx))
 		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{
@@ -418,7 +418,7 @@ var _ = Describe("A workload", func() {
 		d.Name, app.Command, app.Ports = "x", nil, []corev1.ContainerPort{{ContainerPort: 8080}}
 		d, err := deployments.Create(ctx, d, metav1.CreateOptions{})
 		Expect(err).NotTo(HaveOccurred())
-		Expect(w.String()).To(And(ContainSubstring("podlease.io/role: active"), ContainSubstring("minReadySeconds: 10")))
+		Expect(w.String()).To(And(Not(ContainSubstring("podlease.io/role")), ContainSubstring("minReadySeconds: 10")))
 		w.Reset()
 		d.Spec.MinReadySeconds = 10
 		Expect(deployments.Update(ctx, d, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
