@@ -58,20 +58,44 @@ podlease refuses these writes of a workload, because work could be doubled or lo
 | leaves open which container gets 'podlease exec' | 'app-container' |
 | gives the mode 'cron' [another lock than its default](../cron.md) | the mode 'worker', or 'run-id: schedule' on each true copy |
 | gives workloads of two kinds one default lock | 'lock': the present name for a replacement, otherwise a new one |
-| has standbys and 'volumeClaimTemplates' | a shared claim, or 'accept: volume/NAME' |
-| has standbys, and a 'preStop' hook that does more than sleep | 'stop-signal', the command, or 'accept: hook/preStop' |
-| has standbys, and such a 'postStart' hook | that step in the command, or 'accept: hook/postStart' |
+| brings [a part that may do harm in a standby](#parts) | its remedy, or its name in 'accept' |
 | is a CronJob with 'lock' and an ordinary init container | that step in the command, or 'accept: container/NAME' |
 | forwards a port of a Service with 'externalTrafficPolicy: Local' | readiness gating, or 'accept: service/NAME' |
 | raises 'replicas' while Kubernetes would add an old Pod | the mode first, and the replicas after its rollout |
 | has readiness gating, and new Pods that wait for old ones | the gating in a second apply, or 'Recreate' |
 
-- A standby counts even if it exists only in a rollout. Only the hooks of the app's container count.
 - podlease refuses only the write that brings the cause. A stored workload gets a warning, also from
-  'podlease doctor'. You can still update it, scale it, and undo a remedy. A write that adds the
-  first standby brings each hook and volume.
+  'podlease doctor'. You can still update it, scale it, and undo a remedy.
 - A policy of the API server enforces the first two rows. The webhook enforces the others, so some
   writes [fail while the controller is down](../install.md#when-the-controller-is-down).
+
+### Parts
+
+With 'podlease exec', each of these parts needs its name in 'podlease.io/accept', whatever 'replicas'
+is. The name says that **a standby with this part does no harm**. If you can neither remove nor accept
+a part, podlease does not fit the workload: [go back](../how-to/adopt.md#go-back).
+
+| part | name | remedy |
+| --- | --- | --- |
+| an init container | 'container/NAME' | that step in the command |
+| another container, except the proxies of Istio, Linkerd and 'kube-rbac-proxy' | 'container/NAME' | a workload of its own |
+| an 'emptyDir' that the app can write, outside the scratch space | 'volume/NAME' | a claim that all Pods share |
+| 'volumeClaimTemplates', or an 'ephemeral' volume | 'volume/NAME' | the same |
+| a 'hostPath', except for time zones and certificates, or for Pods that must share a machine | 'volume/NAME' | the same |
+| a fixed address, as from Multus, or 'hostname' with 'subdomain' | 'address/NAME' | a Service |
+| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop' | 'stop-signal', or that step in the command |
+| such a 'postStart' hook | 'hook/postStart' | that step in the command |
+| a Service that sends clients to a port that is closed in standbys, unless it is headless | 'service/NAME' | [the role](../leadership.md#the-role-label) in its selector |
+| a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | [a Service for metrics](../monitoring.md#your-apps-metrics-and-alerts) |
+| such annotations on the Pod | 'service/prometheus.io' | the same |
+
+- The scratch space is '/tmp', '/var/tmp', '/run', '/var/run', '/dev/shm', '/var/cache' and '/var/log'.
+- Devices, host ports and claims that may not mount get only a note. The Pod of a Job has no such parts.
+- A write that takes a workload from one replica to more, or gives it 'standbys', brings each stored
+  part again.
+- The write that only adds the mode to a stored workload gets a warning for the last three rows,
+  because a Service cannot select the role yet.
+- If the webhook cannot read the Services, it refuses a write that could bring such a Service.
 
 ### What passes unchecked
 
