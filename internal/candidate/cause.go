@@ -10,9 +10,12 @@ import (
 // Only the loss of the lease replaces that cause later: see onLost.
 func (m *StateMachine) causeOfEnd(why trigger) cause.Cause {
 	obstacle := m.workloadObstacle.State
+	failed := why == triggerWorkload || why == triggerLost || m.term.reportedCause == cause.AppFailed
 	switch {
 	case m.Ending().Deletion >= DeletionLikely: // whatever the app does next follows from that
 		return cause.Deletion
+	case m.term.notice != "" && !failed:
+		return m.term.notice
 	case why == triggerPause:
 		return cause.Pause
 	case why == triggerNoToken:

@@ -10,9 +10,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
+	"github.com/podlease/podlease/internal/lease/timing"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/nodelist"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -98,6 +100,8 @@ func (m Member) IsOverdue() bool {
 		return true // no healthy change leads here, and a Pod that keeps failing never stays in one state
 	case StartsOrEnds(m.Pod):
 		return false
+	case a.Hook != "":
+		return m.hookIsOverdue()
 	case a.InState(election.StateWaitingForToken): // Pods that get no token take turns, so none waits long
 		return m.HasSettled()
 	case !m.Answered():
@@ -107,6 +111,13 @@ func (m Member) IsOverdue() bool {
 		// The role is at least as old as the state, which a sidecar may not date.
 		return a.AsOf.Sub(cmp.Or(a.StateSince, a.Since).Time) > m.timeForState()
 	}
+}
+
+// hookIsOverdue reports whether the app's postStart hook has run for longer than a trial allows. The grace
+// period ends a preStop hook.
+func (m Member) hookIsOverdue() bool {
+	a := m.Answer
+	return a.Hook == sidecarclient.PostStart && a.AsOf.Sub(a.Since.Time) > timing.PostStartLimit+podplan.StartLimit(m.Pod)
 }
 
 // timeForState gives each state as much time as a trial gives to a start, also a state of a later release.

@@ -1,6 +1,7 @@
 package execcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,8 @@ func (o *ProbeOptions) activeFor(ctx context.Context, within time.Duration) (boo
 	if err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
 		return false, 0, fmt.Errorf("%w: %w", errNoReply, err)
 	}
-	return err == nil && l.Active, l.AsOf.Sub(l.Since.Time), nil
+	betweenHooks := l.Active && l.Hook == ""
+	return err == nil && betweenHooks, l.AsOf.Sub(cmp.Or(l.StateSince, l.Since).Time), nil
 }
 
 // runBesideSidecar probes a container that does not run the command. If the sidecar is slow, the

@@ -28,7 +28,7 @@ func (m *StateMachine) killRefused(result Result, refusal error) {
 	m.Log.Error(refusal, "podlease exec may not kill the command: it exits, so that the container ends")
 
 	c := &m.command
-	interrupted := c.interrupted || result.Interrupted
+	interrupted := c.interrupted || result.Interrupted || c.notice != ""
 	switch {
 	case interrupted && !m.exits.asked() && m.ExitOnLoss:
 		m.endContainer(exit.Lost)

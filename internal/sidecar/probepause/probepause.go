@@ -30,7 +30,7 @@ const (
 const livenessPath = "/livez"
 
 // paths are the endpoints that the webhook's probes mark. The list bounds the memory of a Schedule.
-var paths = []string{livenessPath, livenessPath + "?gate=true", "/readyz"}
+var paths = []string{livenessPath, livenessPath + "?gate=true", "/readyz", "/readyz?" + probe.StartedQuery}
 
 // recurring is a probe that has arrived at least once.
 type recurring struct {

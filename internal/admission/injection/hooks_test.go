@@ -1,0 +1,115 @@
+package injection_test
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+const eachTerm = "hook/preStop-each-term"
+
+func runs(words ...string) *corev1.LifecycleHandler {
+	return &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: words}}
+}
+
+func withHooks(p *corev1.Pod, postStart, preStop *corev1.LifecycleHandler) *corev1.Pod {
+	p.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PostStart: postStart, PreStop: preStop}
+	p.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}
+	return p
+}
+
+func TestPodleaseExecGetsEachKindOfHook(t *testing.T) {
+	const tool = "/run/podlease/podlease|exec|hook|"
+	get := func(host string) *corev1.LifecycleHandler {
+		return &corev1.LifecycleHandler{HTTPGet: &corev1.HTTPGetAction{
+			Host: host, Path: "/warm", Port: intstr.FromString("http"),
+			HTTPHeaders: []corev1.HTTPHeader{{Name: "Key", Value: "$(KEY)"}},
+		}}
+	}
+	for want, hook := range map[string]*corev1.LifecycleHandler{
+		"sh|-c|echo $$(NAME) $$$$|": runs("sh", "-c", "echo $(NAME) $$", ""),
+		tool + "--sleep=7s":         {Sleep: &corev1.SleepAction{Seconds: 7}},
+		tool + "--await-port=2s|--header=Key: $$(KEY)|http://127.0.0.1:8080/warm": get(""),
+		tool + "--await-port=2s|--header=Key: $$(KEY)|http://[fd00::1]:8080/warm": get("fd00::1"),
+	} {
+		r := inject(t, withHooks(pod("mode", "server"), hook, nil))
+		app := &r.Pod.Spec.Containers[0]
+		if got := strings.ReplaceAll(env(app, "PODLEASE_POST_START_HOOK"), "\x1f", "|"); got != want {
+			t.Errorf("podlease exec gets %q, want %q", got, want)
+		}
+		if app.Lifecycle.PostStart != nil || len(r.Warnings) > 0 {
+			t.Errorf("%s: the kubelet keeps %v, with the warnings %q", want, app.Lifecycle.PostStart, r.Warnings)
+		}
+		if forwarder := &r.Pod.Spec.InitContainers[0]; env(forwarder, "PODLEASE_SHARED_PORTS") != "http" {
+			t.Errorf("%s: a standby's forwarder leaves the app's port to the kubelet", want)
+		}
+	}
+}
+
+func TestOnlyAnAcceptedPreStopHookFollowsTheTerm(t *testing.T) {
+	for name, tt := range map[string]struct {
+		pod     *corev1.Pod
+		hook    *corev1.LifecycleHandler
+		follows bool
+	}{
+		"the new name":            {pod("mode", "worker", "accept", eachTerm), runs("save"), true},
+		"both names":              {pod("mode", "worker", "accept", "hook/preStop,"+eachTerm), runs("save"), true},
+		"the kubelet's name":      {pod("mode", "worker", "accept", "hook/preStop"), runs("save"), false},
+		"no name":                 {pod("mode", "worker"), runs("save"), false},
+		"a hook that sleeps":      {pod("mode", "worker", "accept", eachTerm), runs("sh", "-c", "sleep 5"), false},
+		"an app that always runs": {pod("accept", eachTerm), runs("save"), false},
+	} {
+		p := inject(t, withHooks(tt.pod, nil, tt.hook)).Pod
+		app := &p.Spec.Containers[0]
+		want, words := tt.hook, ""
+		if tt.follows {
+			want, words = runs("/run/podlease/podlease", "exec", "hook", "--sidecar=http://127.0.0.1:8484"), "save"
+		}
+		if got := env(app, "PODLEASE_PRE_STOP_HOOK"); got != words || !reflect.DeepEqual(app.Lifecycle.PreStop, want) {
+			t.Errorf("%s: podlease exec gets %q and the kubelet %v, want %q and %v", name, got, app.Lifecycle.PreStop, words, want)
+		}
+		if refusesOldImage := hasArg(sidecar(t, p), "--hooks-need-sidecar-image-0.3"); refusesOldImage != tt.follows {
+			t.Errorf("%s: an older sidecar refuses to start: %t", name, refusesOldImage)
+		}
+	}
+}
+
+func TestOtherContainersKeepTheirHooks(t *testing.T) {
+	p := pod("mode", "worker", "accept", eachTerm, "app-container", "app")
+	hooks := &corev1.Lifecycle{PostStart: runs("warm"), PreStop: runs("save")}
+	p.Spec.Containers = append(p.Spec.Containers, corev1.Container{Name: "helper", Lifecycle: hooks})
+	if got := inject(t, p).Pod.Spec.Containers[1].Lifecycle; !reflect.DeepEqual(got, hooks) {
+		t.Errorf("the helper has %v, want %v", got, hooks)
+	}
+}
+
+func TestASecondCallKeepsTheHooks(t *testing.T) {
+	first := inject(t, withHooks(pod("mode", "server", "accept", eachTerm), runs("warm"), runs("save"))).Pod
+	if second := inject(t, first).Pod; !reflect.DeepEqual(second.Spec, first.Spec) {
+		t.Errorf("the second call gives\n%v\nwant\n%v", second.Spec, first.Spec)
+	}
+}
+
+func TestThePodIsNotReadyDuringPostStart(t *testing.T) {
+	inDaemonSet := pod("mode", "worker")
+	inDaemonSet.OwnerReferences = []metav1.OwnerReference{
+		{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "agent", Controller: new(true)},
+	}
+	for want, p := range map[string]*corev1.Pod{
+		"/readyz?started=true": pod("mode", "worker"),
+		"/leader?started=true": pod("mode", "worker", "readiness", "active"),
+		"/readyz":              inDaemonSet, // which would replace an unready old Pod after a failed trial
+	} {
+		c := sidecar(t, inject(t, withHooks(p, runs("warm"), nil)).Pod)
+		if got := c.ReadinessProbe.HTTPGet.Path; got != want {
+			t.Errorf("the sidecar's probe asks %s, want %s", got, want)
+		}
+		if env(c, "PODLEASE_POST_START") != "true" || env(c, "PODLEASE_POD_PROBES") != "[]" {
+			t.Errorf("%s: the sidecar does not wait for the hook: %v", want, c.Env)
+		}
+	}
+}
