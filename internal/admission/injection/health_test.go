@@ -71,8 +71,7 @@ func TestEveryKindOfProbeReachesTheSidecar(t *testing.T) {
 func TestTheSidecarLearnsHowToTreatAnUnreadyCommand(t *testing.T) {
 	for _, tt := range []struct{ liveness, health, onLoss, want string }{
 		{"null", "auto", "exec", `{"lenient":true}`},
-		{"{exec: {command: [check]}}", "auto", "exec", `{"lenient":true,"liveness":true}`},
-		{"{tcpSocket: {host: db, port: 80}}", "auto", "exec", `{"lenient":true,"liveness":true}`},
+		{"{exec: {command: [check]}}", "auto", "exec", `{"lenient":true}`},
 		{"{grpc: {port: 80}}", "strict", "exec", `{}`},
 		{"{grpc: {port: 80}}", "strict", "none", `{}`},
 		{"{grpc: {port: 80}}", "auto", "none", `{}`},

@@ -23,6 +23,8 @@ const (
 	probeJitter = 20 * time.Second
 	// unreadyAfter is how long the readiness probe of an incident's app needs to fail.
 	unreadyAfter = 18 * time.Second
+	// busyWait is how long an unready app keeps the role.
+	busyWait = 10 * time.Minute
 )
 
 // outcome is what an incident has done to one workload.
@@ -110,9 +112,6 @@ func (in incident) allows(alone outcome) outcome {
 		worst.recovery, worst.failed = worst.recovery+d, worst.failed+int(d.Seconds())*usualRate
 	}
 	switch {
-	case in.OfHolder: // the role moves, and the clients wait for that
-		worst.restarts++
-		worst.failed = 0
 	case in.Fault == flap, in.Fault == unusedPort: // the app itself can serve each client
 		worst.failed = 0
 	case in.Fault == lateDatabase: // the old app starts again, and a second trial follows a minute later
@@ -120,13 +119,7 @@ func (in incident) allows(alone outcome) outcome {
 		worst.recovery += time.Minute + probeJitter
 	case in.hangsForGood():
 		worst.kills, worst.restarts = 1, 1
-		longer(unreadyAfter + in.Grace)
-	case in.Liveness, in.Fault == crash:
-	case in.Fault == outage: // the app is stopped, and cannot start again before the kubelet's back-off has ended
-		worst.restarts++
-		longer(min(in.Lasts+probeJitter, longestBackOff))
-	default: // without a liveness probe, each of the two Pods is stopped once
-		worst.restarts += 2
+		longer(unreadyAfter + busyWait + in.Grace)
 	}
 	return worst
 }
@@ -147,8 +140,6 @@ func (o outcome) worseThan(worst outcome) (in []string) {
 func TestOnlyDocumentedDifferencesAreAllowed(t *testing.T) {
 	g := NewWithT(t)
 	away, crashLoop := incident{Fault: outage, Lasts: 4 * time.Minute}, outcome{restarts: 1, recovery: 153 * time.Second}
-	g.Expect(crashLoop.worseThan(away.allows(outcome{}))).To(BeEmpty())
-	away.Liveness = true
 	g.Expect(crashLoop.worseThan(away.allows(outcome{}))).To(ConsistOf("recovery", "restarts"))
 	g.Expect(outcome{kills: 1}.worseThan(incident{Fault: longJob}.allows(outcome{jobs: 1}))).To(ConsistOf("jobs", "kills"))
 	g.Expect(outcome{failed: 1}.worseThan(incident{Fault: flap}.allows(outcome{failed: 9}))).To(ConsistOf("requests"))

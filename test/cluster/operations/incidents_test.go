@@ -178,10 +178,10 @@ func (r *run) stopDuringRequest(w workload) {
 	r.seen.request(r.t.Context(), w, pod.Spec.NodeName, net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(port))+"/slow")
 }
 
-// await waits for longer than the kubelet's longest back-off, unless done is true earlier. Any goroutine
+// await waits for longer than an unready app keeps the role, unless done is true earlier. Any goroutine
 // may call it.
 func (r *run) await(done func() bool) {
-	for end := boottime.Now() + longestBackOff + time.Minute; !done() && boottime.Now() < end; {
+	for end := boottime.Now() + busyWait + 2*time.Minute; !done() && boottime.Now() < end; {
 		time.Sleep(time.Second)
 	}
 }

@@ -210,7 +210,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 	var active, standby *forwardtest.Pod
 	var command *child.Process
 
-	start := func(liveness bool, args ...string) {
+	start := func(args ...string) {
 		ready.Store(false)
 		probe := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if !ready.Load() {
@@ -220,14 +220,23 @@ var _ = Describe("A command that listens before it is ready", func() {
 		DeferCleanup(probe.Close)
 		workload.SidecarArgs = append(workload.SidecarArgs,
 			"--require-command", `--app-probe={"url":"`+probe.URL+`","failureThreshold":1,"periodSeconds":1,`+
-				fmt.Sprintf(`"timeoutSeconds":30,"lenient":true,"liveness":%t}`, liveness))
+				`"timeoutSeconds":30,"lenient":true}`)
 		active, standby = workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
 		command = startUnderExec(active, exec.Command(os.Args[0], args...))
 		active.WaitState("active")
 	}
 
+	// An app that has been ready keeps the role for 10 minutes.
+	onlyInLongRuns := func() {
+		if os.Getenv("PODLEASE_LONG") == "" {
+			Skip("it takes 10 minutes: set PODLEASE_LONG=1")
+		}
+		workload.SidecarArgs = append(workload.SidecarArgs, "--grace-period=5m")
+	}
+	awaitStop := func() { Eventually(command.Output, "11m").Should(ContainSubstring("the app got SIGTERM")) }
+
 	It("gets its clients after the first success of its probe", func() {
-		start(true)
+		start()
 		waiting := []*net.TCPConn{connect(active), connect(standby)}
 		expectMetric(active, "connections", `state="waiting"`, len(waiting))
 		Consistently(active.Metric, "1s", "100ms").WithArguments("podlease_forward_accepted_total").Should(BeZero())
@@ -238,7 +247,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 	})
 
 	It("gets no new client of a standby while it is unready again", func() {
-		start(true)
+		start()
 		ready.Store(true)
 		open := expectText(connect(standby), firstIP)
 		ready.Store(false)
@@ -251,13 +260,13 @@ var _ = Describe("A command that listens before it is ready", func() {
 	})
 
 	It("collects no clients for the next app while it stops for being unready", func() {
-		workload.SidecarArgs = append(workload.SidecarArgs, "--grace-period=5m")
-		start(false, slowArgument)
+		onlyInLongRuns()
+		start(slowArgument)
 		startCommand(standby)
 		ready.Store(true)
 		Expect(visit(standby)).To(Equal(firstIP))
 		ready.Store(false)
-		Eventually(command.Output).Should(ContainSubstring("the app got SIGTERM"))
+		awaitStop()
 		ready.Store(true)
 		Expect(visit(active)).To(ContainSubstring(syscall.ECONNRESET.Error()))
 		Expect(visit(standby)).To(ContainSubstring(syscall.ECONNRESET.Error()))
@@ -268,24 +277,24 @@ var _ = Describe("A command that listens before it is ready", func() {
 	})
 
 	It("loses its open stream soon after the first client was refused during its stop", func() {
-		workload.SidecarArgs = append(workload.SidecarArgs, "--grace-period=5m")
+		onlyInLongRuns()
 		workload.ForwarderArgs = []string{"--max-wait=6s"}
-		start(false, slowArgument)
+		start(slowArgument)
 		startCommand(standby)
 		ready.Store(true)
 		Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
 		stream := expectText(connect(standby), firstIP)
 		ready.Store(false)
-		Eventually(command.Output).Should(ContainSubstring("the app got SIGTERM"))
+		awaitStop()
 		expectRefusal(standby)
 		expectReset(stream)
 	})
 
 	It("loses no client while it stops because another container is unready", func() {
-		workload.SidecarArgs = append(workload.SidecarArgs, "--grace-period=5m")
+		onlyInLongRuns()
 		withoutAnnotations := slices.Clone(workload.SidecarArgs)
 		annotate := withAnnotations()
-		start(true, slowArgument)
+		start(slowArgument)
 		workload.SidecarArgs = append(withoutAnnotations, "--require-command", "--app-probe={}")
 		next := workload.Start(thirdIP, "no-command")
 		startCommand(next)
@@ -293,7 +302,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 		Expect(visit(next)).To(Equal(firstIP))
 
 		annotate("exporter", "")
-		Eventually(command.Output).Should(ContainSubstring("the app got SIGTERM"))
+		awaitStop()
 		ready.Store(false) // as most apps do while they stop
 		waiting := []*net.TCPConn{connect(active), connect(next)}
 		expectMetric(active, "connections", `state="waiting"`, len(waiting))
@@ -305,7 +314,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 
 	It("stays reachable if it becomes ready only through a request", func() {
 		workload.ForwarderArgs = []string{"--max-wait=2s"}
-		start(true)
+		start()
 		Eventually(visit).WithArguments(standby).Should(Equal(firstIP))
 	})
 })
@@ -313,7 +322,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 var _ = It("A command with an exec probe gets clients again when it passes, despite an outdated annotation", func() {
 	annotate := withAnnotations()
 	workload.SidecarArgs = append(workload.SidecarArgs, "--require-command",
-		`--app-probe={"lenient":true,"liveness":true}`, `--pod-probes=[{"container":"app","kind":"readiness"}]`)
+		`--app-probe={"lenient":true}`, `--pod-probes=[{"container":"app","kind":"readiness"}]`)
 	active, standby := workload.Start(firstIP, "no-command"), workload.Start(secondIP, "no-command")
 	startCommand(active)
 	active.WaitState("active")
