@@ -26,7 +26,7 @@ func TestPartsDependOnWhereThePodsRun(t *testing.T) {
 		volumes + affinity + "zone, labelSelector: {matchLabels: {a: b}}}]}}":                   "volume/a volume/b",
 
 		"{hostname: a, subdomain: b, hostPID: true, hostIPC: true}": "address/hostname device/host",
-		hooks: "hook/postStart hook/preStop",
+		hooks: "hook/preStop-each-term",
 	} {
 		d := deployment(2, nil, "mode", "worker")
 		d.Spec.Template.Labels = map[string]string{"a": "b"}

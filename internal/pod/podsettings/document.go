@@ -83,8 +83,7 @@ a part, podlease does not fit the workload: [go back](../how-to/adopt.md#go-back
 | 'volumeClaimTemplates', or an 'ephemeral' volume | 'volume/NAME' | the same |
 | a 'hostPath', except for time zones and certificates, or for Pods that must share a machine | 'volume/NAME' | the same |
 | a fixed address, as from Multus, or 'hostname' with 'subdomain' | 'address/NAME' | a Service |
-| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop' | 'stop-signal', or that step in the command |
-| such a 'postStart' hook | 'hook/postStart' | that step in the command |
+| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop-each-term', or 'hook/preStop' to leave it to the kubelet | [a command that undoes what the hook leaves](../lifecycle.md#hooks) |
 | a Service that sends clients to a port that is closed in standbys, unless it is headless | 'service/NAME' | [the role](../leadership.md#the-role-label) in its selector |
 | a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | [a Service for metrics](../monitoring.md#your-apps-metrics-and-alerts) |
 | such annotations on the Pod | 'service/prometheus.io' | the same |

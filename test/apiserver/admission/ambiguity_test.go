@@ -125,11 +125,11 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 		worker("StatefulSet").spec(ownClaims).keys("accept: volume/data"),
 		worker("StatefulSet").spec(ownClaims).keys("mode: ask")),
 	Entry("a preStop hook, even for one replica", nil, single.app(saves),
-		"hook/preStop: .* podlease.io/stop-signal",
+		"hook/preStop-each-term: .* again in the same Pod.* let the command undo",
+		worker("Deployment").app(saves).keys("accept: hook/preStop-each-term"),
+		worker("DaemonSet").app("lifecycle: {postStart: {httpGet: {port: 80}}}"),
 		worker("Deployment").app(saves).keys("accept: 'volume/data, hook/preStop'"),
 		worker("Deployment").app("lifecycle: {preStop: {exec: {command: [/bin/bash, -ec, exec sleep 5]}}}")),
-	Entry("a postStart hook", nil, worker("DaemonSet").app("lifecycle: {postStart: {httpGet: {port: 80}}}"),
-		"hook/postStart: .* into the command"),
 
 	Entry("an init container under a chosen lock", nil, copiedCron.pod(migrates),
 		"init container charge runs without the lease.* add container/charge to podlease.io/accept",
@@ -155,9 +155,8 @@ var _ = DescribeTable("An update is refused only for what it brings",
 		[]draft{worker("Deployment").app(saves).keys("accept: hook/preStop")}, worker("Deployment").app(saves), ""),
 	Entry("the mode, for an app with a hook",
 		[]draft{orders("Deployment").app(saves)}, worker("Deployment").app(saves), "hook/preStop"),
-	Entry("a second hook", []draft{worker("Deployment").app(saves).keys("accept: hook/preStop")},
-		worker("Deployment").app("lifecycle: {postStart: {exec: {command: [warm]}}, preStop: {exec: {command: [save]}}}"),
-		"hook/postStart"),
+	Entry("a second part", []draft{worker("Deployment").app(saves).keys("accept: hook/preStop")},
+		worker("Deployment").app(saves).pod(migrates), "container/charge"),
 	Entry("the first standby beside a volume",
 		[]draft{worker("StatefulSet").spec(ownClaims).spec("replicas: 1").meta(restored)},
 		worker("StatefulSet").spec(ownClaims), "volume/data"),
@@ -250,7 +249,7 @@ var _ = DescribeTable("The second step must wait for the end of the old Pod",
 
 var _ = It("An accepted part gets no note, and one answer names each refused part", func(ctx SpecContext) {
 	s, set := among(ctx), worker("StatefulSet").spec(ownClaims).app(saves).pod(migrates)
-	Expect(s.put(set)).To(refusalOf("container/charge,hook/preStop,volume/data", "container/charge: "))
+	Expect(s.put(set)).To(refusalOf("container/charge,hook/preStop-each-term,volume/data", "container/charge: "))
 	Expect(s.put(set.keys("accept: 'container/charge,hook/preStop,volume/data'"))).To(Succeed())
 	Expect(s.warnings.String()).To(BeEmpty())
 })
