@@ -235,7 +235,12 @@ func TestNoReplicaBesideAnUnknownPartAndNoStandbyThatClientsReachInVain(t *testi
 				fail("the plan does not name %s", risk)
 			}
 		}
+		before := first
 		cluster.follow(t, plan.Steps, func(now state) {
+			if causes := refusals(before, now); len(causes) > 0 {
+				fail("the webhook refuses a step: %q", causes)
+			}
+			before = now
 			added := now.replicas > first.replicas
 			affinity := now.Template.Spec.Affinity
 			switch {

@@ -169,7 +169,8 @@ var _ = Describe("The findings of podlease doctor", func() {
 		Entry("a warning for each Pod", server+`, podlease.io/priority: "5"`, "", "workload-warning", "fit"),
 		Entry("a missing probe", "podlease.io/mode: ask", "", "workload-warning", "fit"),
 		Entry("a paused rollout", server, "paused: true,", "canary-takes-all", "fit"),
-		Entry("forwarded metrics", server+`, prometheus.io/scrape: "true"`, "", "metrics-forwarded", "fit"),
+		Entry("forwarded metrics", server+`, prometheus.io/scrape: "true"`, "", "metrics-forwarded", "warning"),
+		Entry("a part", server+", cni.projectcalico.org/ipAddrs: a", "", "part-loses-work", "warning"),
 	)
 
 	It("have a monitor at a forwarded port, which adopt names too", func(ctx SpecContext) {

@@ -76,6 +76,8 @@ var _ = Describe("podlease doctor", func() {
 		} {
 			Expect(d.of(name)).To(And(HaveField("Verdict", "warning"), HaveField("Found", ContainSubstring(found))), name)
 		}
+		Expect(d.of("service-reaches-standbys").Advice).
+			To(MatchRegexp(`add service/all to podlease.io/accept.* podlease does not fit .*"Go back"`))
 		Expect(d.Set).To(ContainElement(HaveField("Found", MatchRegexp(`warnings/worker: .* has no .*probe`))))
 	}, SpecTimeout(timeout))
 })
