@@ -165,7 +165,7 @@ var _ = Describe("The findings of podlease doctor", func() {
 		Entry("nothing", server, "", "workload-warning", ""),
 		Entry("a refused Pod", server+", podlease.io/ttl: banana", "", "workload-refused", "warning"),
 		Entry("a refused strategy", server+", podlease.io/readiness: active", "replicas: 3,", "workload-refused", "warning"),
-		Entry("a misspelled key", server+", podlease.io/tll: 5s", "", "workload-warning", "warning"),
+		Entry("a misspelled key", server+", podlease.io/tll: 5s", "", "misplaced-setting", "warning"),
 		Entry("a warning for each Pod", server+`, podlease.io/priority: "5"`, "", "workload-warning", "fit"),
 		Entry("a missing probe", "podlease.io/mode: ask", "", "workload-warning", "fit"),
 		Entry("a paused rollout", server, "paused: true,", "canary-takes-all", "fit"),

@@ -70,11 +70,14 @@ var _ = Describe("podlease doctor", func() {
 		}}.create(ctx)
 		d := diagnose(podlease(ctx, "doctor", "-o=json"))
 		for name, found := range map[string]string{
-			"misplaced-setting": "Deployment warnings/web: podlease.io/ttl", "service-reaches-standbys": "Service all",
-			"unstable-lock": "warnings/keda-a", "service-has-no-endpoint": "Deployment warnings/web has 0 replicas",
-			"workload-warning": "podlease.io/prioriy",
+			"service-reaches-standbys": "Service all",
+			"unstable-lock":            "warnings/keda-a", "service-has-no-endpoint": "Deployment warnings/web has 0 replicas",
 		} {
 			Expect(d.of(name)).To(And(HaveField("Verdict", "warning"), HaveField("Found", ContainSubstring(found))), name)
+		}
+		for _, key := range []string{"podlease.io/ttl", "podlease.io/prioriy"} {
+			Expect(d.Set).To(ContainElement(And(HaveField("Name", "misplaced-setting"), HaveField("Verdict", "warning"),
+				HaveField("Found", MatchRegexp("Deployment warnings/web: .*"+key)))))
 		}
 		Expect(d.of("service-reaches-standbys").Advice).
 			To(MatchRegexp(`add service/all to podlease.io/accept.* podlease does not fit .*"Go back"`))
