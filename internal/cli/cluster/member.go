@@ -4,7 +4,9 @@ import (
 	"iter"
 	"path"
 
+	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // Member is a candidate with the answer of its sidecar. If the sidecar has not answered, the methods
@@ -37,7 +39,8 @@ func (m Member) HasIdentity(identity string) bool {
 	if m.Answered() {
 		return identity == m.Answer.Identity
 	}
-	return identity == m.flag("identity") || identity == path.Join(m.flag("cluster-name"), m.ID())
+	injected := naming.WithCluster(path.Join(m.flag("cluster-name"), m.ID()), podview.ClusterID(m.Pod))
+	return identity == m.flag("identity") || identity == injected
 }
 
 // ByLock yields the members of each lock. They must be in the order of [Cluster.Candidates].

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -209,6 +210,34 @@ var _ = Describe("Sidecars on a real API server and real Redis nodes", Serial, f
 			return in, err
 		}).WithContext(ctx).Should(Equal(1.0))
 	}, SpecTimeout(2*timeout))
+
+	It("are unready, and say why, while another cluster holds their lock", func(ctx SpecContext) {
+		w.active(ctx)
+		for name := range w.sidecars {
+			w.sidecars[name].Terminate()
+			Expect(w.sidecars[name].ExitCode(ctx)).To(BeZero())
+			delete(w.sidecars, name)
+		}
+		w.add(ctx, "staging", "--cluster-id=0ddba11f")
+		w.active(ctx)
+		w.add(ctx, "neighbour", "--cluster-id=0ddba11f")
+		w.add(ctx, "production", "--cluster-id=12345678")
+		readiness := func(name string) (int, error) {
+			reply, err := w.sidecars[name].Get(ctx, "/readyz")
+			return reply.Status, err
+		}
+
+		Eventually(func() (*corev1.EventList, error) {
+			return admin.CoreV1().Events(w.name).List(ctx, metav1.ListOptions{FieldSelector: "reason=OtherCluster"})
+		}).WithContext(ctx).Should(HaveField("Items", ConsistOf(And(
+			HaveField("InvolvedObject.Name", "production"), HaveField("Message", ContainSubstring("staging@0ddba11f"))))))
+		Expect(readiness("production")).To(Equal(http.StatusServiceUnavailable))
+		Eventually(readiness).WithArguments("neighbour").Should(Equal(http.StatusOK))
+
+		w.sidecars["neighbour"].Terminate()
+		w.sidecars["staging"].Terminate()
+		Eventually(readiness).WithArguments("production").Should(Equal(http.StatusOK))
+	}, SpecTimeout(timeout))
 
 	It("do not contend while an annotation pauses them", func(ctx SpecContext) {
 		old := w.active(ctx)
