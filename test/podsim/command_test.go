@@ -14,6 +14,7 @@ const imageSignal = syscall.SIGWINCH
 // command is an app under podlease exec: its own process, and perhaps a child.
 type command struct {
 	*pod
+	appHooks
 
 	keeper      *keeper
 	lease       *lease // of the sidecar at the start
@@ -58,7 +59,7 @@ func (c *command) makeKillable() {
 	c.unkillable = false
 }
 
-func (c *command) lives() bool { return c != nil && (c.main || c.child) }
+func (c *command) lives() bool { return c != nil && (c.main || c.child || c.hookRuns()) }
 
 func (c *command) acts() bool { return c.lives() && c.now >= c.pausedTill && !c.pausedForGood }
 
@@ -73,6 +74,7 @@ func (c *command) signalMain(sig syscall.Signal) {
 	case syscall.SIGTERM:
 		c.stopSignal++
 		c.judgeStopSignal()
+		c.judgeNotice()
 		fallthrough
 	case imageSignal:
 		c.after(c.stopTakes, func() { c.exit(pick(c.world, 0, 128+int(sig))) })
@@ -94,12 +96,14 @@ func (c *command) signalRest(sig syscall.Signal) {
 func (c *command) signalAll(sig syscall.Signal) {
 	c.signalMain(sig)
 	c.signalRest(sig)
+	c.killHooks()
 }
 
 // endWithContainer ends all processes, whoever owns them.
 func (c *command) endWithContainer() {
 	if c != nil {
 		c.main, c.child = false, false
+		c.killHooks()
 	}
 }
 

@@ -99,6 +99,7 @@ func faults() []fault {
 		{"the Pod is deleted", 3, (*pod).delete},
 		{"only the sidecar gets SIGTERM", 2, (*pod).restartSidecar},
 		{"a signal", 4, (*pod).anySignal},
+		{"a liveness probe fails", 2, (*pod).failLiveness},
 		{"the command exits", 3, (*pod).exitCommand},
 	}
 }
@@ -292,6 +293,10 @@ func (p *pod) resumeOnce() {
 		return
 	}
 	c.deliver(func() {
+		if c.stateMachine.Ending().Notice != "" { // the state does not show the order yet
+			p.after(200*ms, p.resumeOnce)
+			return
+		}
 		state := c.leadership().State
 		if p.deletedAt == 0 && (state == candidate.StatePaused || c.stateMachine.Ending().Deleted() || p.kept.Paused) {
 			c.control("/v1/resume", false)

@@ -22,6 +22,7 @@ type guardProcess struct {
 	start        guard.Start
 	askedAt      time.Duration // when it has got SIGTERM
 	wakes        time.Duration
+	afterHook    func() // what the kubelet does after its call of the preStop hook; nil before that call
 
 	keeper     *keeper // nil after Gone
 	standing   stopping.Order
@@ -32,7 +33,9 @@ type guardProcess struct {
 func (p *pod) startGuard() {
 	g := &guardProcess{}
 	g.process, p.guard = p.newProcess("guard", g.ended), g
-	g.stateMachine = guard.NewStateMachine(p.now, guard.Settings{Wait: -1, Init: p.contained, InPod: true})
+	g.stateMachine = guard.NewStateMachine(p.now, guard.Settings{
+		Wait: -1, Init: p.contained, InPod: true, HasPostStart: p.hooks, HasPreStop: p.hooks,
+	})
 	g.client = guard.NewSidecar("http://"+statusAddress, "http://"+controlAddress, p.clock, logr.Discard())
 	g.client.HTTP = &http.Client{Transport: g.process}
 	if p.contained {
@@ -66,7 +69,7 @@ func (g *guardProcess) replied(a guard.Reply) {
 
 func (g *guardProcess) signal(sig syscall.Signal) {
 	if g != nil {
-		if sig == syscall.SIGTERM {
+		if sig == syscall.SIGTERM && !g.hooks { // otherwise it may count as the signal of a hook
 			g.askedAt = g.now
 		}
 		g.in(0, func() { g.step(guard.Event{Kind: guard.Signalled, Signal: sig}) })
@@ -106,7 +109,9 @@ func (g *guardProcess) do(e guard.Effect) {
 			g.call(e, guard.Done, func(ctx context.Context) error { return g.client.Ended(ctx, e.Report) })
 		})
 	case guard.Exit, guard.EndContainer:
-		g.act("exit", g.end)
+		g.act("exit", func() { g.judgeExit(); g.end() })
+	case guard.AnswerKubelet:
+		g.act("answer the kubelet", func() { g.after(g.upTo(50*ms), g.afterHook) })
 	case guard.Record: // no scene has scheduled work
 	}
 }
@@ -168,6 +173,8 @@ func (g *guardProcess) keeperReports(k *keeper, st status) {
 		g.gone()
 	case st.exited && !before.exited:
 		g.step(guard.Event{Kind: guard.Exited, Result: st.result})
+	case st.hooks != before.hooks && !st.exited && !st.result.Interrupted:
+		g.step(guard.Event{Kind: guard.HooksChanged, Hooks: st.hooks})
 	}
 }
 

@@ -129,7 +129,7 @@ func (p *pod) delete() {
 			_ = c.order(candidate.Event{Kind: candidate.StepDown})
 		}
 	})
-	p.after(p.upTo(200*ms), func() { p.signalApp(pick(p.world, syscall.SIGTERM, imageSignal, imageSignal)) })
+	p.after(p.upTo(200*ms), func() { p.stopApp(pick(p.world, syscall.SIGTERM, imageSignal, imageSignal)) })
 	graceEnds := max(p.grace, 2*s)
 	if p.mode.hasExec() && p.chance(50) { // a longer grace period, of which the sidecar does not learn
 		graceEnds += 3 * s

@@ -23,6 +23,10 @@ type lease struct {
 	renews   bool
 	released bool // while it was held
 	ended    bool // the candidate has stopped being active in this term
+
+	// These are for the rules of the hooks: a postStart hook has succeeded, an order has asked for a planned
+	// end, or one has asked for an end without a notice.
+	warm, ordered, cutShort bool
 }
 
 // remaining is 0 for a lease that has ended.

@@ -14,6 +14,8 @@ const (
 	stoppingFile = "internal/exec/stopping/stopping.go"
 	forwardsFile = "internal/sidecar/forwarding/permits.go"
 	portsFile    = "internal/sidecar/forwarding/appports.go"
+	noticeFile   = "internal/candidate/hooks.go"
+	hooksFile    = "internal/exec/guard/hooks.go"
 	routingFile  = "internal/forwarder/routing/statemachine.go"
 )
 
@@ -113,6 +115,30 @@ func mutants() []mutant {
 		{"the kubelet's stop signal follows the keeper's", "twice", in(worker, deletions),
 			edit(stoppingFile,
 				`case sig == m.Stop && m.stop == askedByKeeper:`, `case false:`)},
+
+		// The app's hooks.
+		{"a planned end gives no notice", "before its preStop hook has ended", in(worker, notices),
+			edit(noticeFile, `return m.now < m.term.noticeUntil`, `return false`)},
+		{"a notice never ends", "outlasts the grace period", in(worker, notices),
+			edit(noticeFile, `m.now + max(m.settings.Grace, m.settings.StopBudget)`, `m.now + 1000*m.settings.StopBudget`)},
+		{"a resume saves the term after its hook", "keeps its term after", in(worker, notices),
+			edit("internal/candidate/statemachine.go", `case m.term.notice != "":`, `case false:`)},
+		{"each reply with a notice starts the hook", "runs twice", in(worker, notices),
+			edit(hooksFile, `c.hooks.PreStop.State != sidecarclient.HookPending`, `!c.hooks.PreStop.Open()`)},
+		{"a failure runs the hook", "without a planned end", in(worker, notices),
+			edit(noticeFile, `slices.Contains(plannedTriggers, why) &&`, `(slices.Contains(plannedTriggers, why) || true) &&`)},
+		{"a hook's signal asks the guard to exit", "exits after its preStop hook", in(worker, notices),
+			edit(hooksFile, `return m.now < m.hookSignalsUntil`, `return false`)},
+		{"a hook that stops the app is a crash", "exits after its preStop hook", in(worker, notices),
+			edit("internal/exec/guard/statemachine.go", `ranPreStop := c.notice != ""`, `ranPreStop := false`)},
+		{"the guard waits for the kubelet's signal without a limit", "keeps its term after", in(worker, notices),
+			edit(hooksFile, `m.now + kubeletSignalLag`, `timing.Never`)},
+		{"a hook outlives its command", "outlives its command", in(worker, notices),
+			edit(stoppingFile, `		m.emit(KillHooks)`, ``)},
+		{"the kubelet's stop signal follows the hook's", "twice", in(worker, notices),
+			edit(stoppingFile, `m.stop == asked && m.ranPreStop`, `false`)},
+		{"clients do not wait for postStart", "before its postStart hook", in(server, notices),
+			edit(forwardsFile, `s.Term == p.delayedTerm, s.AwaitsPostStart:`, `s.Term == p.delayedTerm:`)},
 
 		// The forwarder, and the sidecar's side of it.
 		{"a closed link confirms the forwarder's stop", overlap, in(forwarded, connections),

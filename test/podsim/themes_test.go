@@ -19,6 +19,7 @@ const (
 	hangs         theme = "hangs"   // processes outlive SIGKILL
 	orphans       theme = "orphans" // they do so after their command has exited
 	losses        theme = "losses"  // the lease is lost while its keys still last
+	notices       theme = "notices" // the app has hooks, and nothing breaks
 )
 
 func (w *world) drawTheme() theme {
@@ -26,7 +27,7 @@ func (w *world) drawTheme() theme {
 		return pick(w, mixed, mixed, connections, crashes)
 	}
 	return pick(w, mixed, mixed, mixed, mixed, mixed, mixed, stalls, frozenGuards, frozenKeepers,
-		deletions, starts, connections, hiccups, hangs, orphans)
+		deletions, starts, connections, hiccups, hangs, orphans, notices)
 }
 
 // faultsOfTheme includes resume, or a pause would end the scene early. Without it, each rest after a
@@ -40,6 +41,7 @@ func (w *world) faultsOfTheme() []fault {
 		crashes:       {"step down", "the sidecar crashes", "a process is killed"},
 		starts:        {"a trap in the next holder"},
 		hangs:         {"step down", "drain", "an operator ends the wait for a hung process", "the sidecar crashes"},
+		notices:       {"step down", "step down on a failure", "pause", "a liveness probe fails"},
 		orphans:       {"the command exits"},
 		losses:        {"the lease ends early", "podlease exec freezes for long"},
 		connections: {
