@@ -131,7 +131,7 @@ func mutants() []mutant {
 			edit(hooksFile, `return m.now < m.hookSignalsUntil`, `return false`)},
 		{"a hook that stops the app is a crash", "exits after its preStop hook", in(worker, notices),
 			edit("internal/exec/guard/statemachine.go", `ranPreStop := c.notice != ""`, `ranPreStop := false`)},
-		{"the guard waits for the kubelet's signal without a limit", "keeps its term after", in(worker, notices),
+		{"the guard waits for the kubelet's signal without a limit", "keeps its term after", in(worker, probes),
 			edit(hooksFile, `m.now + kubeletSignalLag`, `timing.Never`)},
 		{"a hook outlives its command", "outlives its command", in(worker, notices),
 			edit(stoppingFile, `		m.emit(KillHooks)`, ``)},

@@ -20,6 +20,7 @@ const (
 	orphans       theme = "orphans" // they do so after their command has exited
 	losses        theme = "losses"  // the lease is lost while its keys still last
 	notices       theme = "notices" // the app has hooks, and nothing breaks
+	probes        theme = "probes"  // the kubelet calls the preStop hook, after a failed liveness probe
 )
 
 func (w *world) drawTheme() theme {
@@ -27,7 +28,7 @@ func (w *world) drawTheme() theme {
 		return pick(w, mixed, mixed, connections, crashes)
 	}
 	return pick(w, mixed, mixed, mixed, mixed, mixed, mixed, stalls, frozenGuards, frozenKeepers,
-		deletions, starts, connections, hiccups, hangs, orphans, notices)
+		deletions, starts, connections, hiccups, hangs, orphans, notices, probes)
 }
 
 // faultsOfTheme includes resume, or a pause would end the scene early. Without it, each rest after a
@@ -42,6 +43,7 @@ func (w *world) faultsOfTheme() []fault {
 		starts:        {"a trap in the next holder"},
 		hangs:         {"step down", "drain", "an operator ends the wait for a hung process", "the sidecar crashes"},
 		notices:       {"step down", "step down on a failure", "pause", "a liveness probe fails"},
+		probes:        {"a liveness probe fails"},
 		orphans:       {"the command exits"},
 		losses:        {"the lease ends early", "podlease exec freezes for long"},
 		connections: {

@@ -15,6 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/cli/diagnosis"
 	endcause "github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -70,6 +71,29 @@ func TestDoctorReportsEachStateThatLasts(t *testing.T) {
 		a, b := newPair("", election.StateActive, state)
 		if got := problemsOf(t, a, b.since(age)); got != noUsableStandby {
 			t.Errorf("the standby has the state %s: got %q, want %q", state, got, noUsableStandby)
+		}
+	}
+}
+
+func TestDoctorIsSilentWhileAHookMayRun(t *testing.T) {
+	for _, tt := range []struct {
+		hook    sidecarclient.HookName
+		age     time.Duration
+		reports bool
+	}{
+		{sidecarclient.PostStart, 5 * time.Minute, false}, {sidecarclient.PostStart, 7 * time.Minute, true},
+		{sidecarclient.PreStop, time.Hour, false},
+	} {
+		a, b := newPair("", election.StateActive, election.StateHeldByOther)
+		a.since(tt.age).Answer.Hook = tt.hook
+		a.Status.Conditions = append(a.Status.Conditions, corev1.PodCondition{
+			Type: annotations.ActiveCondition, Status: corev1.ConditionFalse, Reason: annotations.AppNotReady,
+		})
+		if got := problemsOf(t, a, b); (got != "") != tt.reports {
+			t.Errorf("%s in a term of %v: got the problems %q", tt.hook, tt.age, got)
+		}
+		if got, want := a.Obstacle().Text, "its "+string(tt.hook)+" hook runs"; got != want {
+			t.Errorf("status says %q, want %q", got, want)
 		}
 	}
 }

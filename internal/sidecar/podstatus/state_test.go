@@ -18,6 +18,25 @@ func TestTheConditionSaysWhetherTheKubeletsProbeHasPassedInThisTerm(t *testing.T
 	expectReasons(t, false, "Active", annotations.ProbePassed)
 }
 
+func TestTheGateOpensWhenThePostStartHookHasSucceeded(t *testing.T) {
+	p := &Publisher{cfg: Config{ReadinessGate: true, ProbesCommand: true}}
+	began := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	l := election.Leadership{Role: election.Active, Since: began, StateSince: began, AwaitsPostStart: true}
+	before := p.stateOf(l)
+	l.AwaitsPostStart, l.StateSince = false, began.Add(time.Minute)
+	after := p.stateOf(l)
+
+	if got := condition(before); got["status"] != "False" || got["reason"] != annotations.AppNotReady {
+		t.Errorf("during the hook, the condition is %v, want False and %s", got, annotations.AppNotReady)
+	}
+	if got := condition(after); got["status"] != "True" || got["lastTransitionTime"] != "2030-01-01T00:01:00.000Z" {
+		t.Errorf("afterwards it is %v, want True since the hook's end", got)
+	}
+	if !before.sameTerm(after) {
+		t.Error("the end of the hook counts as a new term")
+	}
+}
+
 // expectReasons checks the reason of the condition before and after SetApp, in two terms.
 func expectReasons(t *testing.T, probes bool, before, after string) {
 	t.Helper()
