@@ -89,13 +89,18 @@ var _ = It("While the controller is down, only a write with a new key or a new g
 		s.run("kubectl", "patch", "deployment/orders", "--patch", "metadata: {finalizers: null}") // as the garbage collector
 	})
 
+// The API server's time limit decides this spec, so it needs two idle cores. The webhook's package has
+// the same checks in virtual time.
 var _ = It("A sync of 60 workloads passes beside a burst of Pods", Serial, func(ctx SpecContext) {
+	if !*scaleAdmission {
+		Skip("runs with -scale.admission")
+	}
 	s, ofPods := among(ctx), namespace(ctx)
 	burst, endBurst := context.WithCancel(ctx)
 	var pods sync.WaitGroup
 	defer pods.Wait()
 	defer endBurst()
-	for range 20 { // the default rate of Kubernetes' controllers is 20 requests a second
+	for range 20 {
 		pods.Go(func() {
 			for burst.Err() == nil {
 				p := pod("mode", "worker")
