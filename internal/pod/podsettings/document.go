@@ -51,12 +51,12 @@ podlease refuses these writes of a workload, because work could be doubled or lo
 
 | the write | add or change |
 | --- | --- |
-| removes 'mode', 'inject' or 'on-loss: exec', so that several Pods would work | scale to 1 first, or set 'inject: "false"' |
-| adds replicas to such a workload while it has 'inject: "false"' | [bring podlease back](../runbook.md#bring-podlease-back), or remove the mode |
+| removes 'mode', 'inject' or 'on-loss: exec' from several Pods | scale to 1 first, or set 'inject: "false"' |
+| adds replicas with 'inject: "false"' | [bring podlease back](../runbook.md#bring-podlease-back), or remove the mode |
 | brings an unknown key, or a setting to a workload without the sidecar | the right key, or the mode in the same write |
 | misplaces or misspells the key 'mode', 'lock' or 'app-container' | the right key, on the Pod template |
 | leaves open which container gets 'podlease exec' | 'app-container' |
-| gives the mode 'cron' [another lock than its default](../cron.md) | the mode 'worker', or 'run-id: schedule' on each true copy |
+| gives the mode 'cron' [a lock of your choice](../cron.md) | the mode 'worker', or 'run-id: schedule' on each copy |
 | gives workloads of two kinds one default lock | 'lock': the present name for a replacement, otherwise a new one |
 | brings [a part that may do harm in a standby](#parts) | its remedy, or its name in 'accept' |
 | is a CronJob with 'lock' and an ordinary init container | that step in the command, or 'accept: container/NAME' |
@@ -78,22 +78,24 @@ a part, podlease does not fit the workload: [go back](../how-to/adopt.md#go-back
 | part | name | remedy |
 | --- | --- | --- |
 | an init container | 'container/NAME' | that step in the command |
-| another container, except the proxies of Istio, Linkerd and 'kube-rbac-proxy' | 'container/NAME' | a workload of its own |
+| another container, except the proxies of Istio, Linkerd and 'kube-rbac-proxy' | 'container/NAME' | its own workload |
 | an 'emptyDir' that the app can write, outside the scratch space | 'volume/NAME' | a claim that all Pods share |
 | 'volumeClaimTemplates', or an 'ephemeral' volume | 'volume/NAME' | the same |
-| a 'hostPath', except for time zones and certificates, or for Pods that must share a machine | 'volume/NAME' | the same |
+| a 'hostPath', except for time zones and certificates, or for Pods on one machine | 'volume/NAME' | the same |
 | a fixed address, as from Multus, or 'hostname' with 'subdomain' | 'address/NAME' | a Service |
-| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop-each-term', or 'hook/preStop' to leave it to the kubelet | [a command that undoes what the hook leaves](../lifecycle.md#hooks) |
-| a Service that sends clients to a port that is closed in standbys, unless it is headless | 'service/NAME' | [the role](../leadership.md#the-role-label) in its selector |
-| a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | [a Service for metrics](../monitoring.md#your-apps-metrics-and-alerts) |
+| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop-each-term' | see [hooks](../lifecycle.md#hooks) |
+| a Service, unless headless, whose clients a standby would refuse | 'service/NAME' | the role label in its selector |
+| a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | a Service for metrics |
 | such annotations on the Pod | 'service/prometheus.io' | the same |
 
+- With the name 'hook/preStop' instead, the kubelet keeps that hook.
 - The scratch space is '/tmp', '/var/tmp', '/run', '/var/run', '/dev/shm', '/var/cache' and '/var/log'.
 - Devices, host ports and claims that may not mount get only a note. The Pod of a Job has no such parts.
 - A write that takes a workload from one replica to more, or gives it 'standbys', brings each stored
   part again.
 - The write that only adds the mode to a stored workload gets a warning for the last three rows,
   because a Service cannot select the role yet.
+- [A Service for metrics](../monitoring.md#your-apps-metrics-and-alerts) selects only the active Pod.
 - If the webhook cannot read the Services, it refuses a write that could bring such a Service.
 
 ### What passes unchecked
@@ -104,7 +106,7 @@ Run 'podlease doctor' after such a write, because it judges each stored workload
 | --- | --- |
 | comes before the webhook, as in [a parent chart's first installation](../platforms.md#as-a-dependency) | no check |
 | is outside 'webhook.namespaceSelector' | no check, and no sidecar |
-| is of a Pod or another kind, such as a ReplicaSet or an Argo Rollout | refuses only [wrong Pods](#pods-that-the-webhook-refuses) |
+| is of another kind, such as a Pod or an Argo Rollout | refuses only [wrong Pods](#pods-that-the-webhook-refuses) |
 | is 'kubectl scale', or comes from an autoscaler | no check, also with 'inject: "false"' |
 | brings no key and changes no template, while the controller is down | applies only the policy |
 | is any write while the controller is down, with 'webhook.failurePolicy=Ignore' | applies only the policy |

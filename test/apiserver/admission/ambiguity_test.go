@@ -82,7 +82,8 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 		orders("CronJob").spec("jobTemplate: {metadata: {annotations: {podlease.io/mode: cron}}}"),
 		"put it under spec.jobTemplate.spec.template.metadata.annotations", cronJob),
 	Entry("a typo in the mode's key", nil, orders("Deployment").keys("mod: worker"),
-		"podlease.io/mod has no effect .* write it as podlease.io/mode", orders("Deployment").annotations("example.com/mod: worker")),
+		"podlease.io/mod has no effect .* write it as podlease.io/mode",
+		orders("Deployment").annotations("example.com/mod: worker")),
 	Entry("a short prefix", nil, orders("Deployment").annotations("podlease/mode: worker"), "as podlease.io/mode",
 		worker("Deployment").annotations("release/mode: fast")),
 	Entry("a typo in the prefix", nil, orders("Deployment").annotations("pdolease.io/mode: worker"),
@@ -108,7 +109,8 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 
 	Entry("a guessed app", nil, worker("Deployment").containers(reloader, appContainer),
 		`"reloader", is the app.* set podlease.io/app-container to one of reloader, app`,
-		reloading.keys("app-container: app"), worker("Deployment").containers("name: kube-rbac-proxy, image: proxy", appContainer)),
+		reloading.keys("app-container: app"),
+		worker("Deployment").containers("name: kube-rbac-proxy, image: proxy", appContainer)),
 
 	Entry("the mode cron with a chosen lock", nil, sharedCron,
 		`the others skip theirs.* different jobs, use the mode "worker".* add podlease.io/run-id: schedule`,

@@ -97,7 +97,7 @@ var _ = DescribeTable("These need no accept",
 
 var _ = It("One refusal names each of many parts, and its line keeps the accepted ones", func(ctx SpecContext) {
 	var containers, names []string
-	for _, name := range strings.Split("abcdefghijkl", "") {
+	for name := range strings.SplitSeq("abcdefghijkl", "") {
 		containers = append(containers, fmt.Sprintf("{name: %s, image: a}", name))
 		names = append(names, "container/"+name)
 	}
