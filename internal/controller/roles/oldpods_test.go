@@ -1,12 +1,16 @@
 package roles
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/keymutex"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/controller/conflicts"
 	"github.com/podlease/podlease/internal/controller/oldpods"
@@ -74,6 +78,37 @@ func TestAWaitingPodIsNotReadyBesideAStuckPod(t *testing.T) {
 			t.Errorf("%s: the condition becomes %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+// askedReader finds nothing, and reports each request.
+type askedReader struct {
+	client.Reader
+	asked chan string
+}
+
+func (r askedReader) Get(_ context.Context, key client.ObjectKey, _ client.Object, _ ...client.GetOption) error {
+	r.asked <- key.Name
+	return apierrors.NewNotFound(corev1.Resource("pods"), key.Name)
+}
+
+// Otherwise two waiting Pods with different locks could both find that they go first (rule 29.3).
+func TestNoLockDecidesBeforeAnotherOfItsNamespaceHasWritten(t *testing.T) {
+	live := askedReader{asked: make(chan string, 2)}
+	c := &Controller{OldPods: oldpods.Finder{Live: live}, deciding: keymutex.NewHashed(1)}
+	decide := func(name string) (written func()) {
+		_, _, written = c.readWaits(t.Context(), []*corev1.Pod{podNamed(name, annotated(annotations.Conflict, forOldPod))})
+		return written
+	}
+	written := decide("a")
+	<-live.asked
+	go func() { decide("b")() }()
+	select {
+	case <-live.asked:
+		t.Fatal("the second lock reads the Pods before the first has written its result")
+	case <-time.After(200 * time.Millisecond): // virtual time stands still beside a mutex
+	}
+	written()
+	<-live.asked
 }
 
 // Each step begins with only the stored Pod, as a new leader does.

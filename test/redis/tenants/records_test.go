@@ -115,11 +115,28 @@ var _ = Describe("The records of runs", func() {
 		Expect(q.servers[0].Client().MGet(ctx, record, record+"1", record+"2").Val()).To(HaveExactElements("0", "1", "2"))
 	}, timeout)
 
+	It("do not count as copied from a server that restarts meanwhile", func(ctx SpecContext) {
+		start(ctx)
+		Expect(shop.runOnce(ctx, nil)).NotTo(BeEmpty())
+		q.stop()
+		target := q.servers[0].Client()
+		restartEmpty(q.servers[0])
+
+		// The copy from the second server waits, while the third one loses its records.
+		Expect(target.Do(ctx, "client", "pause", behaviour.Timeout.Milliseconds(), "write").Err()).To(Succeed())
+		q.startController(time.Hour)
+		Eventually(func() string { return target.InfoMap(ctx, "clients").Item("Clients", "blocked_clients") }).
+			WithContext(ctx).ShouldNot(BeElementOf("", "0"))
+		restartEmpty(q.servers[2])
+		Expect(target.ClientUnpause(ctx).Err()).To(Succeed())
+		Eventually(q.events.Events).WithContext(ctx).Should(Receive(ContainSubstring("restart no other")))
+	}, timeout)
+
 	It("are copied although the controller's user has had no right to them", func(ctx SpecContext) {
 		start(ctx)
 		Expect(shop.runOnce(ctx, nil)).NotTo(BeEmpty())
 
-		// The last release has left this user, and a Secret that says nothing about copies.
+		// A stored file may have this user, beside a Secret that says nothing about copies.
 		q.stop()
 		secret, err := q.secret(ctx, "redis")
 		Expect(err).NotTo(HaveOccurred())
