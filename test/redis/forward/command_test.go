@@ -286,6 +286,7 @@ var _ = Describe("A command that listens before it is ready", func() {
 		stream := expectText(connect(standby), firstIP)
 		ready.Store(false)
 		awaitStop()
+		Expect(stream.SetDeadline(time.Now().Add(time.Minute))).To(Succeed()) // that of the dial has passed
 		expectRefusal(standby)
 		expectReset(stream)
 	})
