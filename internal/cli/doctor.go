@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -172,7 +173,11 @@ func writeChecks(w io.Writer, checks []diagnosis.Check) {
 		verdictWidth = max(verdictWidth, len(checkWord(c)))
 		nameWidth = max(nameWidth, len(title(c)))
 	}
-	for _, c := range checks {
+	// The worst comes last, where a terminal still shows it.
+	order := []string{"ok", "note", word(diagnosis.NotChecked), word(diagnosis.Warning), word(diagnosis.Unfit)}
+	for _, c := range slices.SortedStableFunc(slices.Values(checks), func(a, b diagnosis.Check) int {
+		return slices.Index(order, checkWord(a)) - slices.Index(order, checkWord(b))
+	}) {
 		fmt.Fprintf(w, "  %-*s  %-*s  %s\n", verdictWidth, checkWord(c), nameWidth, title(c),
 			plaintext.Escape(c.Found))
 		for _, more := range []string{c.Advice, c.Docs} {

@@ -24,3 +24,14 @@ verdict: ok
 		t.Errorf("doctor prints\n%s(%v), want\n%s", &got, err, want)
 	}
 }
+
+func TestDoctorPrintsWarningsAfterNotes(t *testing.T) {
+	var d doctorOutput
+	d.Add(diagnosis.Check{Name: "c", Verdict: diagnosis.Warning},
+		diagnosis.Check{Name: "b", Verdict: diagnosis.Fit, Advice: "x"}, diagnosis.Check{Name: "a", Verdict: diagnosis.Fit})
+	var got strings.Builder
+	err := d.writeTable(&got)
+	if want := "ok a note b → x warning c verdict: warning"; strings.Join(strings.Fields(got.String()), " ") != want {
+		t.Errorf("doctor prints\n%s(%v), want %s", &got, err, want)
+	}
+}

@@ -250,3 +250,18 @@ func TestMissingPolicyReplacesNoOtherOne(t *testing.T) {
 		t.Errorf("policies %v, want orders-podlease-2 for injected Pods", got)
 	}
 }
+
+func TestAPolicyThatAllowsAllEgressLimitsNone(t *testing.T) {
+	const closed, open = `{policyTypes: [Egress]}`, `{egress: [{}]}`
+	w, _ := advice.AsWorkload(wrappedServer())
+	for want, cases := range map[bool][][]string{
+		false: {{open}, {closed, open}},
+		true:  {{closed}, {`{egress: [{ports: [{port: 53}]}]}`}, {`{egress: [{to: [{podSelector: {}}]}]}`}},
+	} {
+		for _, specs := range cases {
+			if got := w.EgressPolicies(withPolicies(t, advice.Cluster{}, specs...)); len(got) > 0 != want {
+				t.Errorf("of %q, these limit the egress: %q", specs, got)
+			}
+		}
+	}
+}

@@ -131,16 +131,15 @@ func (l *life) addPod(owner string) *corev1.Pod {
 
 // Parts of warnings.
 const (
-	notForScalers = "that an autoscaler or an operator scales"
-	secondApply   = "add the mode first, and podlease.io/standbys in a second apply"
-	unfinished    = "the last rollout has not finished"
-	oldPod        = "a Pod runs its app without podlease"
+	secondApply = "add the mode first, and podlease.io/standbys in a second apply"
+	unfinished  = "the last rollout has not finished"
+	oldPod      = "a Pod runs its app without podlease"
 )
 
 var standbyStories = map[string]func(*life){
-	"a new workload gets its standbys": func(l *life) { l.write(twoStandbys, 1, 3, notForScalers) },
+	"a new workload gets its standbys": func(l *life) { l.write(twoStandbys, 1, 3) },
 	"on-loss: exec without a mode counts": func(l *life) {
-		l.write("inject true on-loss exec standbys 1", 1, 2, notForScalers)
+		l.write("inject true on-loss exec standbys 1", 1, 2)
 	},
 	"standbys that would run the app are never added": func(l *life) {
 		for _, template := range []string{
@@ -155,11 +154,11 @@ var standbyStories = map[string]func(*life){
 		l.runs(plain, 1)
 		l.write(worker, 1, 1)
 		l.status(1, 1, 1)
-		l.write(oneStandby, 1, 2, notForScalers)
+		l.write(oneStandby, 1, 2)
 	},
 	"both in one apply add no Pod, until a write after the rollout": func(l *life) {
 		l.runs(plain, 1)
-		l.write(oneStandby, 1, 1, secondApply, notForScalers)
+		l.write(oneStandby, 1, 1, secondApply)
 		l.write(oneStandby, 1, 1, unfinished) // the status is still about the old template
 		for _, s := range [][3]int32{{1, 0, 1}, {2, 1, 2}, {0, 0, 0}, {1, 1, 0}} {
 			l.status(s[0], s[1], s[2])
@@ -173,39 +172,39 @@ var standbyStories = map[string]func(*life){
 		l.runs(oneStandby, 2)
 		l.write(oneStandby+notSelected, 2, 1, "lowers replicas from 2 to 1")
 		l.status(1, 1, 1)
-		l.write(oneStandby, 1, 1, secondApply, notForScalers)
+		l.write(oneStandby, 1, 1, secondApply)
 	},
 	"a sidecar alone does not stop a standby's app": func(l *life) {
 		l.runs("mode ask", 1)
-		l.write(oneStandby, 1, 1, secondApply, notForScalers)
+		l.write(oneStandby, 1, 1, secondApply)
 	},
 	"without Pods, one apply is enough": func(l *life) {
 		l.runs(plain, 0)
-		l.write(oneStandby, 1, 2, notForScalers)
+		l.write(oneStandby, 1, 2)
 	},
 	"0 replicas count only when the Pods are gone": func(l *life) {
 		l.runs(plain, 0)
 		l.status(1, 1, 1)
-		l.write(oneStandby, 1, 1, unfinished, notForScalers)
+		l.write(oneStandby, 1, 1, unfinished)
 	},
 	"a Pod that Kubernetes cannot create yet counts": func(l *life) {
 		l.runs(plain, 1)
 		l.status(0, 0, 0)
-		l.write(oneStandby, 1, 1, secondApply, notForScalers)
+		l.write(oneStandby, 1, 1, secondApply)
 	},
 	"a rollout that is held back would start old Pods": func(l *life) {
 		l.heldBack = true
 		l.runs(worker, 0)
-		l.write(oneStandby, 1, 1, "from the old template", notForScalers)
+		l.write(oneStandby, 1, 1, "from the old template")
 	},
 	"an orphan without podlease keeps a new workload at one": func(l *life) {
 		l.addPod("orders").OwnerReferences = nil
-		l.write(oneStandby, 1, 1, oldPod, notForScalers)
+		l.write(oneStandby, 1, 1, oldPod)
 	},
 	"so does a Pod that has missed the webhook": func(l *life) {
 		l.runs(worker, 1)
 		l.addPod("orders")
-		l.write(oneStandby, 1, 1, oldPod, notForScalers)
+		l.write(oneStandby, 1, 1, oldPod)
 	},
 	"guarded Pods, deleted ones and those of others do not": func(l *life) {
 		l.runs(worker, 1)
@@ -215,7 +214,7 @@ var standbyStories = map[string]func(*life){
 		l.addPod("orders").DeletionTimestamp = new(metav1.Now())
 		l.addPod("orders-cache")
 		l.addPod("debug").OwnerReferences = nil
-		l.write(oneStandby, 1, 2, notForScalers)
+		l.write(oneStandby, 1, 2)
 	},
 	"later rollouts keep the standby, also unfinished ones": func(l *life) {
 		l.runs(oneStandby, 2)
@@ -227,11 +226,11 @@ var standbyStories = map[string]func(*life){
 	"a count of the user's own becomes the standby": func(l *life) {
 		l.runs(worker, 3)
 		l.status(4, 1, 3)
-		l.write(oneStandby, 1, 2, notForScalers)
+		l.write(oneStandby, 1, 2)
 	},
 	"two Pods without podlease are no standby": func(l *life) {
 		l.runs(plain, 2)
-		l.write(oneStandby, 1, 1, secondApply, notForScalers)
+		l.write(oneStandby, 1, 1, secondApply)
 	},
 	"the count returns to 1 with the annotation or the mode": func(l *life) {
 		for _, template := range []string{

@@ -90,7 +90,10 @@ func isEmptySet(w advice.Workload) bool {
 func (e *examination) crashes(context.Context) (success string, err error) {
 	for members := range cluster.ByLock(e.members) {
 		crashing := filter(members, cluster.Member.KeepsCrashing)
-		if len(crashing) > 0 && !slices.ContainsFunc(members, cluster.Member.WorksSteadily) &&
+		// The check of rollouts reports a broken release, from which an old Pod takes over.
+		trusted := func(m cluster.Member) bool { return podview.Trusted(m.Pod) }
+		fallsBack := !slices.ContainsFunc(crashing, trusted) && slices.ContainsFunc(members, trusted)
+		if len(crashing) > 0 && !fallsBack && !slices.ContainsFunc(members, cluster.Member.WorksSteadily) &&
 			podview.OwningJob(crashing[0].Pod) == "" && e.lasts(roleKeepsMoving, crashing[0].Lock, true) {
 			e.report(roleKeepsMoving, diagnosis.Warning,
 				"read the app's log: kubectl logs --previous --namespace "+crashing[0].Namespace+" "+crashing[0].Name,

@@ -43,21 +43,25 @@ func (e *examination) oldPods(ctx context.Context) (success string, err error) {
 
 		found := some(idsOf(waiting[key])) + ": " + named.Reason()
 		mayFinish := old.DeletionTimestamp != nil && time.Now().Before(old.DeletionTimestamp.Time)
-		switch idle := time.Since(lastProgress[first.Workload]); {
-		case named.Stuck != "", podview.Stuck(old, false):
+		stuck := named.Stuck != "" || podview.Stuck(old, false)
+		missed := wantsSidecar(old) && old.Labels[annotations.Injected] == "" && old.DeletionTimestamp == nil
+		idle := time.Since(lastProgress[first.Workload])
+		stalled := idle > e.progressDeadline(first.Workload) && !mayFinish
+		switch {
+		case !e.lasts(waitsForOldPod, first.Workload, stuck || stalled || missed && !cluster.IsNew(first.Pod)):
+			e.report(waitsForOldPod, diagnosis.Fit, "", "%s", found)
+		case stuck:
 			e.report(waitsForOldPod, diagnosis.Warning, podview.StuckAdvice(first.Namespace, old.Name),
 				"%s; that Pod has outlasted its grace period, or its machine %s is silent", found, old.Spec.NodeName)
-		case wantsSidecar(old) && old.Labels[annotations.Injected] == "" && old.DeletionTimestamp == nil:
+		case missed:
 			e.report(waitsForOldPod, diagnosis.Warning,
 				fmt.Sprintf("when the waiting Pods reach Redis, run kubectl delete pod --namespace %s %s", old.Namespace, old.Name),
 				"%s; that Pod has missed the webhook, and the controller keeps it until another Pod is Ready", found)
-		case idle > e.progressDeadline(first.Workload) && !mayFinish:
+		default:
 			e.report(waitsForOldPod, diagnosis.Warning,
 				"let the rollout replace all old Pods: check that it is not paused, has no partition, "+
 					"and that the new Pods are Ready",
 				"%s; the rollout has added no Pod for %v", found, idle.Round(time.Second))
-		default:
-			e.report(waitsForOldPod, diagnosis.Fit, "", "%s", found)
 		}
 	}
 	return "", err

@@ -59,8 +59,9 @@ func (e *examination) versions(ctx context.Context) (success string, err error) 
 		found = append(found, r.String())
 	}
 	if slices.ContainsFunc(all, func(r Running) bool { return r.Version != all[0].Version }) {
-		e.report(versionsDiffer, diagnosis.Warning,
-			"restart the workloads with older sidecars (kubectl rollout restart), and use the controller's version of podlease",
+		// Sidecars of all versions exclude each other, so a restart can wait.
+		e.report(versionsDiffer, diagnosis.Fit, "when it suits you, restart the workloads whose sidecars differ from "+
+			"the controller (kubectl rollout restart), and use the controller's version of podlease",
 			"the versions differ: %s", strings.Join(found, ", "))
 	}
 	return strings.Join(found, ", "), nil

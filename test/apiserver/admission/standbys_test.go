@@ -183,7 +183,7 @@ var _ = DescribeTableSubtree("The annotation standbys", func(kind string) {
 		Expect(s.write(1, "")).To(BeEquivalentTo(1))
 		s.finishRollout()
 		Expect(s.write(1, withStandby)).To(BeEquivalentTo(1))
-		Expect(s.warnings.String()).To(ContainSubstring("is not for a " + kind + " that an autoscaler or an operator"))
+		Expect(s.warnings.String()).NotTo(ContainSubstring("autoscaler"))
 		advice := regexp.MustCompile(`in a second apply, or .* run kubectl (.*)`).FindStringSubmatch(s.warnings.String())
 		Expect(advice).NotTo(BeNil(), s.warnings.String())
 		patch := strings.Fields(strings.ReplaceAll(advice[1], "'", ""))

@@ -229,6 +229,7 @@ var _ = Describe("podlease doctor", func() {
 			Expect(c.Docs).To(HaveSuffix("/docs/runbook.md#" + problem))
 		}
 		Expect(d.of("not checked")).To(BeZero())
+		Expect(d.of("versions-differ").Verdict).To(Equal("fit"), "restarts can wait")
 		Expect(d.Set).To(ContainElements(
 			HaveField("Found", ContainSubstring("bad/outside has podlease.io/mode or podlease.io/inject itself")),
 			HaveField("Advice", HaveSuffix("kubectl scale statefulset --namespace bad redis --replicas 1")),
