@@ -35,4 +35,6 @@ tests:
   set: {webhook.certificate: {secretName: own, caBundle: PEM}}
   asserts:
   - equal: {path: metadata.name, value: podlease-controller}
-  - notContains: {path: rules, any: true, content: {apiGroups: [admissionregistration.k8s.io]}}
+  - equal:
+      path: rules[?(@.apiGroups[0] == "admissionregistration.k8s.io")].verbs
+      value: [get]

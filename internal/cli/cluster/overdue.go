@@ -108,8 +108,7 @@ func (m Member) IsOverdue() bool {
 		labelled, _ := time.Parse(time.RFC3339, m.Annotations[annotations.ActiveSince]) // zero for a standby
 		return time.Since(cmp.Or(labelled, startOf(m.Pod))) > podplan.StartLimit(m.Pod)
 	default:
-		// The role is at least as old as the state, which a sidecar may not date.
-		return a.AsOf.Sub(cmp.Or(a.StateSince, a.Since).Time) > m.timeForState()
+		return a.AsOf.Sub(a.StateSince.Time) > m.timeForState()
 	}
 }
 

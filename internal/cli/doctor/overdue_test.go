@@ -129,12 +129,6 @@ func TestDoctorIsSilentDuringAHealthyHandOver(t *testing.T) {
 		},
 		"a slow image":                   func(a, _ *replica) { a.lacksImage("PodInitializing", 5*time.Minute) },
 		"a standby has missed a release": func(a, _ *replica) { a.in(election.StateContending).Answer.Term = "" },
-		"a standby of a low rank whose sidecar dates no state": func(a, b *replica) {
-			for _, r := range []*replica{a, b} {
-				r.in(election.StateContending).withoutHolder(0).Answer.StateSince.Time = time.Time{}
-				r.Answer.NoHolderSince.Time = time.Time{}
-			}
-		},
 		"a paused standby while the holder is replaced": func(a, b *replica) {
 			a.lacksImage("PodInitializing", 5*time.Second).withoutHolder(5 * time.Second)
 			b.paused().withoutHolder(10 * time.Second)
@@ -203,12 +197,6 @@ func TestDoctorReportsAChangeThatTakesTooLong(t *testing.T) {
 		}, noActivePod},
 		"the Pods get no fencing token in turns": {func(a, _ *replica) {
 			a.in(election.StateWaitingForToken).inStateFor(time.Second)
-		}, noActivePod},
-		"sidecars that date no state lack a quorum": {func(a, b *replica) {
-			for _, r := range []*replica{a, b} {
-				r.in(election.StateNoQuorum).withoutHolder(0).Answer.StateSince.Time = time.Time{}
-				r.Answer.NoHolderSince.Time = time.Time{}
-			}
 		}, noActivePod},
 	} {
 		a, b := newPair("", election.StateSteppedDown, election.StateHeldByOther)

@@ -172,6 +172,7 @@ func (n *Namespaces) deletePodRole(ctx context.Context, unused podRole) error {
 
 // unbindNamespace takes the namespace's ServiceAccounts out of the RoleBinding SidecarRole, which
 // covers all Pods, if a controller has created it. A pending account stays until it has its own Role.
+// Nothing else would end that leak in a namespace that still has such a binding.
 func (n *Namespaces) unbindNamespace(ctx context.Context, namespace string, pending map[string]bool) error {
 	binding := &rbacv1.RoleBinding{}
 	key := client.ObjectKey{Namespace: namespace, Name: SidecarRole}

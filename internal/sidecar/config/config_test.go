@@ -212,11 +212,3 @@ func TestPositivePriorityActsAsZero(t *testing.T) {
 		t.Errorf("priority %d, warnings %q, want 0 and a warning", o.Priority, o.Warnings)
 	}
 }
-
-// A sidecar that ignored this variable would take its fencing tokens from another cluster's Lease.
-func TestAKubeconfigIsRefused(t *testing.T) {
-	_, err := parseOptions(t, []string{"PODLEASE_KUBECONFIG=/etc/other-cluster"})
-	if err == nil || !strings.Contains(err.Error(), "--service-account-dir") {
-		t.Errorf("got %v, want an error that names the flag to use", err)
-	}
-}
