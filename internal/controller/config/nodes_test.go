@@ -87,3 +87,10 @@ func admit(c File, quorum string) error {
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app"}}},
 	}, podplan.Request{Namespace: "shop"}, settings).Refusal
 }
+
+func TestALargeFileIsRefused(t *testing.T) {
+	_, err := readWithNodes(t, `["a:1"]`+strings.Repeat(" ", 4<<20))
+	if err == nil || !strings.Contains(err.Error(), "larger than 4 MiB") {
+		t.Errorf("error %v, want one about the size", err)
+	}
+}

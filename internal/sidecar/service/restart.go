@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/podlease/podlease/internal/base/textfile"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/pkg/election"
@@ -47,7 +48,7 @@ func newRestart(opt *config.Config, log logr.Logger) *election.Restart {
 }
 
 func readOrders(path string) (election.Orders, error) {
-	text, err := os.ReadFile(path) //nolint:gosec // the path is a setting
+	text, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return election.Orders{}, nil
 	}
