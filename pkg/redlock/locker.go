@@ -61,6 +61,8 @@ type Options struct {
 	RunID string
 	// KeepFor is how long the nodes remember that the run has succeeded; 0 means a day.
 	KeepFor time.Duration
+	// RecordNote follows the identity and the time in RanError.Record. Only its first 80 characters count.
+	RecordNote string
 	// Clock is a monotonic clock that also runs while the machine is suspended; nil means the
 	// kernel's, or the virtual time inside a bubble of testing/synctest.
 	Clock func() time.Duration

@@ -37,7 +37,8 @@ func (le *Lease) RecordRun(ctx context.Context) error {
 		return fmt.Errorf("lock %q: no run to record: set Options.RunID", le.Lock())
 	}
 	now := time.Now().UTC().Format(time.RFC3339) //nolint:forbidigo // for people
-	c.step(event{kind: eventRecord, lease: le.token, record: fmt.Sprintf("%.400s at %s", opt.Identity, now)})
+	record := fmt.Sprintf("%.400s at %s%.80s", opt.Identity, now, opt.RecordNote)
+	c.step(event{kind: eventRecord, lease: le.token, record: record})
 	err := c.wait(ctx, func() bool {
 		recorded = le.ended == nil && c.stateMachine.recorded(opt.Clock())
 		return recorded || le.ended != nil

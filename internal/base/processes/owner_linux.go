@@ -13,8 +13,8 @@ import (
 )
 
 // RetryAsOwner makes a system call that acts on a process. If the kernel refuses it, RetryAsOwner
-// repeats it as that process's user. A hardened container often lacks CAP_KILL or CAP_SYS_PTRACE,
-// but if its command could change the user, this program can too.
+// repeats it as that process's user. A hardened container often lacks CAP_KILL, but if its command
+// could change the user, this program can too.
 //
 // Do not call it concurrently: all threads share the dumpable flag, which it restores.
 func RetryAsOwner(pid int, call func() error) error {
@@ -22,7 +22,8 @@ func RetryAsOwner(pid int, call func() error) error {
 	if !errors.Is(refused, os.ErrPermission) || !Visible() {
 		return refused
 	}
-	owner, err := realID(pid, "Uid")
+	realUser, _, _ := strings.Cut(Status(pid, "Uid"), "\t")
+	owner, err := strconv.Atoi(realUser)
 	if err != nil {
 		return refused
 	}
@@ -30,18 +31,10 @@ func RetryAsOwner(pid int, call func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	defer currentThread().restore()
-	if group, err := realID(pid, "Gid"); err == nil {
-		_ = unix.Setfsgid(group) // only /proc compares it
-	}
 	if setThreadUser(owner) != nil {
 		return refused
 	}
 	return call()
-}
-
-func realID(pid int, name string) (int, error) {
-	id, _, _ := strings.Cut(Status(pid, name), "\t")
-	return strconv.Atoi(id)
 }
 
 // thread has the effective user of a thread, and the settings that the kernel clears when that user
@@ -68,7 +61,6 @@ func (t thread) restore() {
 	if err := setThreadUser(t.user); err != nil && os.Geteuid() != t.user {
 		panic(fmt.Sprintf("return to user %d: %v", t.user, err))
 	}
-	_ = unix.Setfsgid(os.Getegid())
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, uintptr(t.dumpable), 0, 0, 0)
 	_ = unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(t.deathSignal), 0, 0, 0)
 }

@@ -39,14 +39,11 @@ func SignalGroup(group int, known []int, sig syscall.Signal) error {
 
 // skipped reports whether kill(2) leaves a process out because of its user.
 func skipped(pid int, sig syscall.Signal) bool {
-	if sig == syscall.SIGCONT && InOwnSession(pid) { // any user may send that
+	if sig == syscall.SIGCONT && sessionOf(pid) == sessionOf(0) { // any user may send that
 		return false
 	}
 	return errors.Is(syscall.Kill(pid, 0), syscall.EPERM)
 }
-
-// InOwnSession reports whether a process is in the session of this one. A daemon has left it.
-func InOwnSession(pid int) bool { return sessionOf(pid) == sessionOf(0) }
 
 func sessionOf(pid int) int {
 	session, _ := unix.Getsid(pid) // it may have exited

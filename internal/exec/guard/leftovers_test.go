@@ -36,7 +36,7 @@ func TestWorkMayFinishAfterAnExitThatNobodyHasAskedFor(t *testing.T) {
 		"slow work has a minute":       {forever, steps{exit(0), renew}, time.Minute, time.Minute + 2*second, 1},
 		"after a crash, a second":      {forever, steps{exit(crash)}, second, 3 * second, crash},
 		"its end ends the wait":        {soon, steps{exit(0)}, soon, soon + 2*second, 0},
-		"a daemon causes no wait":      {0, steps{exit(0)}, 0, 2 * second, 0},
+		"an agent causes no wait":      {0, steps{exit(0)}, 0, 2 * second, 0},
 		"a lost lease ends the wait":   {forever, steps{exit(0), wait(soon), lose}, soon, soon + killIn, 1},
 		"a failure stays one after it": {forever, steps{exit(7), wait(soon), lose}, soon, soon + killIn, 7},
 		"so does the permit's end":     {forever, steps{wait(valid - soon), exit(0)}, valid, valid + killIn, 1},

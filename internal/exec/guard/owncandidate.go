@@ -20,6 +20,8 @@ import (
 type OwnCandidate struct {
 	// Candidate must be set before Follow.
 	Candidate *election.Candidate
+	// CheckRecord must be set too. It refuses a record of the run that does not count for the command.
+	CheckRecord func(record string) error
 
 	stopBudget time.Duration
 	clock      func() time.Duration
@@ -97,6 +99,9 @@ func (o *OwnCandidate) reportAll(ctx context.Context, report func(Reply)) error 
 			if err := o.refusal(l.Quorum); err != nil {
 				return err
 			}
+		}
+		if err := o.CheckRecord(l.Record); err != nil {
+			return err
 		}
 
 		report(a)

@@ -58,6 +58,7 @@ func ownReasons(t *testing.T, count int, trips ...time.Duration) (reasons []stri
 		t.Fatal(err)
 	}
 	o := guard.NewOwnCandidate(10*time.Second, budget, clock)
+	o.CheckRecord = func(string) error { return nil }
 	o.Candidate = candidate
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

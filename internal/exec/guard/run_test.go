@@ -44,12 +44,14 @@ func TestGuardRecordsOnlySuccessfulRuns(t *testing.T) {
 		recorded    int
 		want        int // the exit code of podlease exec
 	}{
-		"success":                {runID: "noon", recorded: 1},
-		"no run ID":              {},
-		"failure":                {runID: "noon", code: 7, want: 7},
-		"success in a Pod":       {runID: "noon", inPod: true, recorded: 1},
-		"success after SIGTERM":  {runID: "noon", before: []func(*fixture){interrupt}, want: exit.NotRecorded},
-		"success after a reload": {runID: "noon", before: []func(*fixture){reload}, recorded: 1},
+		"success":               {runID: "noon", recorded: 1},
+		"no run ID":             {},
+		"failure":               {runID: "noon", code: 7, want: 7},
+		"success in a Pod":      {runID: "noon", inPod: true, recorded: 1},
+		"success after SIGTERM": {runID: "noon", before: []func(*fixture){interrupt}, want: exit.NotRecorded},
+		"success after SIGHUP":  {runID: "noon", before: []func(*fixture){reload}, want: exit.NotRecorded},
+		"a reload in a Pod":     {runID: "noon", inPod: true, before: []func(*fixture){reload}, recorded: 1},
+		"a reload of a service": {before: []func(*fixture){reload}},
 		"success after the kubelet's signal": {
 			runID: "noon", inPod: true, before: []func(*fixture){interrupt}, want: exit.NotRecorded,
 		},

@@ -29,6 +29,7 @@ type Options struct {
 	fencing  string
 	priority int
 	warnings []string
+	note     string // for the record of the run
 }
 
 // AddFlags adds the flags to f.
@@ -60,6 +61,7 @@ func (o *Options) Complete(f *settings.Flags, arguments []string) error {
 		return err
 	}
 	if o.Sidecar == "" {
+		o.note = noteOf(arguments)
 		return o.completeOwn(f)
 	}
 	if f.Given("lock") {

@@ -12,7 +12,12 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
+
+// No program inherits a pipe that the test's caller leaks: podlease exec would not restart a command.
+var _ = unix.CloseRange(3, 1<<31, unix.CLOSE_RANGE_CLOEXEC)
 
 // signalTimeout limits the wait until a signal has taken effect. On an idle machine, that is at
 // once.

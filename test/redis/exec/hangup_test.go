@@ -12,6 +12,27 @@ import (
 // podVariable makes podlease exec assume that it runs in a Pod.
 const podVariable = "KUBERNETES_SERVICE_HOST=127.0.0.1"
 
+var _ = Describe("A run on a host whose script hides that SIGHUP has killed its worker", func() {
+	const script = lockFiles + `trap : HUP; sh -c 'echo ready >>"$LOG"; exec sleep 600'; true`
+
+	It("is not recorded after a signal", func(ctx SpecContext) {
+		flags := contend("me", nodes(1), "--run-id=1")
+		c := newLockDir().startIn([]string{"env", "--default-signal"}, "job", script, flags...)
+		c.expectReady(ctx)
+		Expect(c.Signal(syscall.SIGHUP)).To(Succeed())
+		c.expectExitCode(ctx, 74)
+		Expect(isRecorded(ctx, flags)).To(BeFalse())
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("is not recorded after its terminal has closed", func(ctx SpecContext) {
+		flags := contend("me", nodes(1), "--run-id=1")
+		// When the leader of the session dies, the kernel signals only the command's group.
+		t := newLockDir().terminal(ctx, "exec sh -c '"+guarded+"; true'", script, flags...)
+		Expect(t.keyboard.Close()).To(Succeed())
+		Expect(isRecorded(ctx, flags)).To(BeFalse())
+	}, SpecTimeout(behaviour.Timeout))
+})
+
 var _ = Describe("A podlease exec that waits for its own lease in a Pod", func() {
 	var dir lockDir
 	var holder *command

@@ -147,11 +147,22 @@ var _ = Describe("A run", func() {
 		code, stderr := b.do(ctx, "report", "noon", `test "$PODLEASE_RUN" = noon`)
 		Expect(code).To(BeZero(), stderr)
 		redis[0].Kill()
-		code, stderr = a.do(ctx, "report", "noon", "exit 8")
+		code, stderr = a.do(ctx, "report", "noon", `test "$PODLEASE_RUN" = noon`)
 		Expect(code).To(BeZero(), stderr)
-		Expect(stderr).To(MatchRegexp(`(?m)^podlease: .*run noon has succeeded: "host-b at [0-9T:-]+Z"$`))
+		Expect(stderr).To(MatchRegexp(`(?m)^podlease: .*run noon has succeeded: "host-b at [0-9T:-]+Z, command \w{4}"$`))
 		code, _ = a.do(ctx, "report", "later", "exit 8")
 		Expect(code).To(Equal(8))
+	}, SpecTimeout(behaviour.Timeout))
+
+	It("refuses another job with its lock and its run ID, until the run ID has the job's name", func(ctx SpecContext) {
+		a := newHost("host-a", nodes(1))
+		code, stderr := a.do(ctx, "database", "noon", ": vacuum")
+		Expect(code).To(BeZero(), stderr)
+		code, stderr = a.do(ctx, "database", "noon", "exit 8")
+		Expect(code).To(Equal(2), stderr)
+		Expect(stderr).To(MatchRegexp(`another command .*host-a.*name in --run-id.*same command line.*sh -c`))
+		code, stderr = a.do(ctx, "database", "backup-noon", "exit 8")
+		Expect(code).To(Equal(8), stderr)
 	}, SpecTimeout(behaviour.Timeout))
 
 	It("ends with code 74 if too few nodes can record it", func(ctx SpecContext) {
