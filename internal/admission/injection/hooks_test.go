@@ -72,7 +72,7 @@ func TestOnlyAnAcceptedPreStopHookFollowsTheTerm(t *testing.T) {
 		if got := env(app, "PODLEASE_PRE_STOP_HOOK"); got != words || !reflect.DeepEqual(app.Lifecycle.PreStop, want) {
 			t.Errorf("%s: podlease exec gets %q and the kubelet %v, want %q and %v", name, got, app.Lifecycle.PreStop, words, want)
 		}
-		if refusesOldImage := hasArg(sidecar(t, p), "--hooks-need-sidecar-image-0.3"); refusesOldImage != tt.follows {
+		if refusesOldImage := hasArg(sidecar(t, p), "--needs-sidecar-image-0.3"); refusesOldImage != tt.follows {
 			t.Errorf("%s: an older sidecar refuses to start: %t", name, refusesOldImage)
 		}
 	}

@@ -226,6 +226,9 @@ func (c *cluster) create(slot int) {
 			c.t.Fatal(result.Refusal)
 		}
 		pod = result.Pod
+		for n := range pod.Spec.Containers { // a served probe follows the same rules
+			podview.RestoreProbes(&pod.Spec.Containers[n])
+		}
 	}
 	c.pods, c.changed = append(c.pods, c.newModelPod(pod, slot)), true
 }

@@ -19,8 +19,11 @@ import (
 // one second more than its check, and a slow sidecar must not fail it.
 const sidecarTimeout = 200 * time.Millisecond
 
+// sidecarHTTP is shared, because the guard would otherwise keep a connection for each report.
+var sidecarHTTP = sidecarclient.Direct()
+
 func sidecarAt(address string) sidecarclient.Client {
-	return sidecarclient.Client{URL: strings.TrimSuffix(address, "/"), HTTP: sidecarclient.Direct()}
+	return sidecarclient.Client{URL: strings.TrimSuffix(address, "/"), HTTP: sidecarHTTP}
 }
 
 // errNoReply means that the sidecar runs, or may run, but has not said what a probe needs to know.
