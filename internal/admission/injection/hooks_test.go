@@ -70,7 +70,8 @@ func TestOnlyAnAcceptedPreStopHookFollowsTheTerm(t *testing.T) {
 			want, words = runs("/run/podlease/podlease", "exec", "hook", "--sidecar=http://127.0.0.1:8484"), "save"
 		}
 		if got := env(app, "PODLEASE_PRE_STOP_HOOK"); got != words || !reflect.DeepEqual(app.Lifecycle.PreStop, want) {
-			t.Errorf("%s: podlease exec gets %q and the kubelet %v, want %q and %v", name, got, app.Lifecycle.PreStop, words, want)
+			t.Errorf("%s: podlease exec gets %q and the kubelet %v, want %q and %v",
+				name, got, app.Lifecycle.PreStop, words, want)
 		}
 		if refusesOldImage := hasArg(sidecar(t, p), "--needs-sidecar-image-0.3"); refusesOldImage != tt.follows {
 			t.Errorf("%s: an older sidecar refuses to start: %t", name, refusesOldImage)
@@ -91,6 +92,12 @@ func TestASecondCallKeepsTheHooks(t *testing.T) {
 	first := inject(t, withHooks(pod("mode", "server", "accept", eachTerm), runs("warm"), runs("save"))).Pod
 	if second := inject(t, first).Pod; !reflect.DeepEqual(second.Spec, first.Spec) {
 		t.Errorf("the second call gives\n%v\nwant\n%v", second.Spec, first.Spec)
+	}
+
+	ofOtherWebhook := runs("register")
+	first.Spec.Containers[0].Lifecycle.PostStart = ofOtherWebhook
+	if got := inject(t, first).Pod.Spec.Containers[0].Lifecycle.PostStart; !reflect.DeepEqual(got, ofOtherWebhook) {
+		t.Errorf("the hook of another webhook has become %v", got)
 	}
 }
 
