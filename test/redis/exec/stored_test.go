@@ -8,13 +8,20 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-var _ = It("repeats no run that an earlier commit has recorded", func(ctx SpecContext) {
+var _ = DescribeTable("A run that an earlier commit has recorded", func(ctx SpecContext, commit string, other int) {
 	node := nodes(1)[0]
-	stored.Restore(GinkgoTB(), node.Client(), stored.Keys(GinkgoTB(), "94a6fc4/redis-run.json")...)
+	stored.Restore(GinkgoTB(), node.Client(), stored.Keys(GinkgoTB(), commit+"/redis-run.json")...)
 	for run, want := range map[string]string{"monday": "", "tuesday": "worked\n"} {
 		code, stdout, stderr, err := tool.Run(ctx, nil, "exec", "--lock=shop/report", "--redis="+node.URL(),
 			"--quarantine=0s", "--run-id="+run, "--", "echo", "worked")
 		Expect(code, err).To(BeZero(), stderr)
 		Expect(stdout).To(Equal(want), run)
 	}
-}, SpecTimeout(behaviour.Timeout))
+	code, stdout, stderr, err := tool.Run(ctx, nil, "exec", "--lock=shop/report", "--redis="+node.URL(),
+		"--quarantine=0s", "--run-id=monday", "--", "echo", "other")
+	Expect(code, err).To(Equal(other), stderr)
+	Expect(stdout).To(BeEmpty())
+},
+	Entry("counts for each command without a hash", "94a6fc4", 0, SpecTimeout(behaviour.Timeout)),
+	Entry("counts only for its command with a hash", "e5640513", 2, SpecTimeout(behaviour.Timeout)),
+)
