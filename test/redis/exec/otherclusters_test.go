@@ -12,11 +12,13 @@ var _ = Describe("A candidate beside one of the cluster 0ddba11f", func() {
 
 	DescribeTable("skips only a run of its own cluster", func(ctx SpecContext, own string, want int) {
 		redis := nodes(1)
-		code, stdout, stderr := run(ctx, follow(sidecar("staging", redis, "--require-command", "--run-id=noon", first)), "echo", "worked")
+		code, stdout, stderr := run(ctx,
+			follow(sidecar("staging", redis, "--require-command", "--run-id=noon", first)), "echo", "worked")
 		Expect(code).To(BeZero(), stderr)
 		Expect(stdout).To(Equal("worked\n"))
 
-		code, stdout, stderr = run(ctx, follow(sidecar("production", redis, "--require-command", "--run-id=noon", own)), "echo", "worked")
+		code, stdout, stderr = run(ctx,
+			follow(sidecar("production", redis, "--require-command", "--run-id=noon", own)), "echo", "worked")
 		Expect(code).To(Equal(want), stderr)
 		Expect(stdout).To(BeEmpty())
 		if want != 0 {
