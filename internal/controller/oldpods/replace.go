@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	admissionv1 "k8s.io/api/admissionregistration/v1"
+	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -114,7 +114,7 @@ func (r Replacer) replaceSiblings(ctx context.Context, sibling *corev1.Pod) (del
 			continue
 		}
 		// An eviction would not do: a disruption budget can refuse it, and no policy can see its Pod.
-		if err := r.Live.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
+		if err := client.IgnoreNotFound(r.Live.Delete(ctx, pod, client.Preconditions{UID: &pod.UID})); err != nil {
 			return deleted, false, fmt.Errorf("delete Pod %s, which lacks its sidecar (that needs admissionPolicy.enabled): %w",
 				client.ObjectKeyFromObject(pod), err)
 		}
@@ -129,17 +129,17 @@ func (r Replacer) replaceSiblings(ctx context.Context, sibling *corev1.Pod) (del
 // webhookCatches reports whether each new Pod of a set gets the sidecar, or is refused. Otherwise the
 // controller could delete Pods in a loop.
 func (r Replacer) webhookCatches(ctx context.Context, s *set) (bool, error) {
-	var config admissionv1.MutatingWebhookConfiguration
+	var config admissionregistrationv1.MutatingWebhookConfiguration
 	var namespace corev1.Namespace
 	if err := errors.Join(r.Live.Get(ctx, client.ObjectKey{Name: r.Webhook}, &config),
 		r.Cached.Get(ctx, client.ObjectKey{Name: s.GetNamespace()}, &namespace)); err != nil {
 		return false, fmt.Errorf("find out whether the webhook covers namespace %s: %w", s.GetNamespace(), err)
 	}
-	catches := func(hook admissionv1.MutatingWebhook) bool {
-		forPods := slices.ContainsFunc(hook.Rules, func(r admissionv1.RuleWithOperations) bool {
+	catches := func(hook admissionregistrationv1.MutatingWebhook) bool {
+		forPods := slices.ContainsFunc(hook.Rules, func(r admissionregistrationv1.RuleWithOperations) bool {
 			return slices.Contains(r.Resources, "pods")
 		})
-		return forPods && *hook.FailurePolicy == admissionv1.Fail &&
+		return forPods && *hook.FailurePolicy == admissionregistrationv1.Fail &&
 			selects(hook.ObjectSelector, s.template.Labels) && selects(hook.NamespaceSelector, namespace.Labels)
 	}
 	return asksForExec(s.template) && slices.ContainsFunc(config.Webhooks, catches), nil

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	admissionv1 "k8s.io/api/admissionregistration/v1"
+	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -67,17 +67,22 @@ func replaceAmong(t *testing.T, c client.Client) string {
 	return strings.Join(names, " ")
 }
 
-func clusterWith(change func(*admissionv1.MutatingWebhook), objects ...client.Object) client.Client {
-	hook := admissionv1.MutatingWebhook{
-		FailurePolicy: new(admissionv1.Fail), ObjectSelector: &metav1.LabelSelector{}, NamespaceSelector: &metav1.LabelSelector{},
-		Rules: []admissionv1.RuleWithOperations{{Rule: admissionv1.Rule{Resources: []string{"pods"}}}},
+type hook = admissionregistrationv1.MutatingWebhook
+
+func clusterWith(change func(*hook), objects ...client.Object) client.Client {
+	inject := hook{
+		FailurePolicy:  new(admissionregistrationv1.Fail),
+		ObjectSelector: &metav1.LabelSelector{}, NamespaceSelector: &metav1.LabelSelector{},
+		Rules: []admissionregistrationv1.RuleWithOperations{
+			{Rule: admissionregistrationv1.Rule{Resources: []string{"pods"}}},
+		},
 	}
 	if change != nil {
-		change(&hook)
+		change(&inject)
 	}
 	return holding(append(objects, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
-		&admissionv1.MutatingWebhookConfiguration{
-			ObjectMeta: metav1.ObjectMeta{Name: "podlease"}, Webhooks: []admissionv1.MutatingWebhook{hook},
+		&admissionregistrationv1.MutatingWebhookConfiguration{
+			ObjectMeta: metav1.ObjectMeta{Name: "podlease"}, Webhooks: []hook{inject},
 		})...).Build()
 }
 
@@ -91,7 +96,7 @@ func TestPodsThatMissedTheWebhookGoWhileOneWorks(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		pods    objects
-		webhook func(*admissionv1.MutatingWebhook)
+		webhook func(*hook)
 		set     func(*appsv1.ReplicaSet)
 		left    string
 	}{
@@ -101,7 +106,9 @@ func TestPodsThatMissedTheWebhookGoWhileOneWorks(t *testing.T) {
 		"the one on a live machine":     {pods: objects{of("worker", "a", missed, ready, dead), b}, left: "b"},
 		"all go for a successor":        {pods: objects{a, b, successor()}, left: "z"},
 		"a Pending one goes for it too": {pods: objects{of("worker", "a", missed, pending), successor()}, left: "z"},
-		"another one has not ended yet": {pods: objects{a, of("worker", "b", missed, deleted(0)), successor()}, left: "a b z"},
+		"another one has not ended yet": {
+			pods: objects{a, of("worker", "b", missed, deleted(0)), successor()}, left: "a b z",
+		},
 		"the successor is Pending":      {pods: objects{a, of("worker", "z", waiting, pending)}, left: "a z"},
 		"it is Ready only while active": {pods: objects{a, of("worker", "z", reachesRedis)}, left: "a z"},
 		"its machine is silent":         {pods: objects{a, successor(dead)}, left: "a z"},
@@ -123,13 +130,13 @@ func TestPodsThatMissedTheWebhookGoWhileOneWorks(t *testing.T) {
 			pods: objects{a, b}, set: func(s *appsv1.ReplicaSet) { s.Spec.Template = templateOf("plain") }, left: "a b",
 		},
 		"the webhook fails open": {
-			pods: objects{a, b}, webhook: func(w *admissionv1.MutatingWebhook) { *w.FailurePolicy = admissionv1.Ignore }, left: "a b",
+			pods: objects{a, b}, webhook: func(w *hook) { *w.FailurePolicy = admissionregistrationv1.Ignore }, left: "a b",
 		},
 		"it leaves out their namespace": {
-			pods: objects{a, b}, webhook: func(w *admissionv1.MutatingWebhook) { w.NamespaceSelector = selective }, left: "a b",
+			pods: objects{a, b}, webhook: func(w *hook) { w.NamespaceSelector = selective }, left: "a b",
 		},
 		"it leaves out their labels": {
-			pods: objects{a, b}, webhook: func(w *admissionv1.MutatingWebhook) { w.ObjectSelector = selective }, left: "a b",
+			pods: objects{a, b}, webhook: func(w *hook) { w.ObjectSelector = selective }, left: "a b",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -45,5 +45,6 @@ func keepsPatch(i installation) {
 	put(i.t, filepath.Join(overlay, "bot.yaml"), botManifest)
 	put(i.t, filepath.Join(overlay, "kustomization.yaml"),
 		"resources: [bot.yaml]\n"+documented(i.t, page, section, "yaml")[0])
-	i.Expect(strings.Join(i.kubectl("kustomize", overlay), " ")).To(ContainSubstring("annotations: podlease.io/mode: worker"))
+	i.Expect(strings.Join(i.kubectl("kustomize", overlay), " ")).
+		To(ContainSubstring("annotations: podlease.io/mode: worker"))
 }
