@@ -307,7 +307,7 @@ func (c *Contender) followNotices() {
 	l := c.locker
 	channel := c.channel
 	var ctx context.Context
-	ctx, c.unsubscribe = context.WithCancel(l.ctx)
+	ctx, c.unsubscribe = context.WithCancel(l.ctx) //nolint:gosec // the next change of the channel calls it
 	l.open += len(l.nodes)
 	for i, node := range l.nodes {
 		go func() {
