@@ -34,16 +34,16 @@ const settingsNotes = `
 
 The lock is named '<namespace>/<workload>'. The workload is the Pod's Deployment, Rollout, StatefulSet,
 DaemonSet or CronJob, or else any other owner. A Pod without an owner uses its own name, or its
-'generateName' without the last '-'. Jobs with the 'generateName' 'import-' share the lock
-'<namespace>/import_job', which no other kind gets.
+'generateName' without the last '-'. Jobs with the 'generateName' 'import-', such as those of a KEDA
+ScaledJob 'import', share the lock '<namespace>/import_job', which no other kind gets.
 
 **Before you rename a workload, set 'podlease.io/lock' to the lock's present name**, or the old and the
 new workload both have an active Pod. Delete the old workload within 10 s, as Helm does, or the new
 one [skips its trial](hand-overs.md#trials).
 
 Set 'podlease.io/lock' if the owner gets a new name with each revision or run, as under a
-DeploymentConfig or a KEDA ScaledJob: otherwise its Pods do not exclude each other. The webhook and
-'podlease doctor' warn if the name may change.
+DeploymentConfig: otherwise its Pods do not exclude each other. The webhook and 'podlease doctor'
+warn if the name may change.
 
 ### Refused writes
 
@@ -63,6 +63,7 @@ podlease refuses these writes of a workload, because work could be doubled or lo
 | forwards a port of a Service with 'externalTrafficPolicy: Local' | readiness gating, or 'accept: service/NAME' |
 | raises 'replicas' while Kubernetes would add an old Pod | the mode first, and the replicas after its rollout |
 | has readiness gating, and new Pods that wait for old ones | the gating in a second apply, or 'Recreate' |
+| begins a rollout that deletes first, beside [a stuck old Pod](controller.md#old-pods) | [end that Pod](../runbook.md#waits-for-old-pod) first |
 
 - podlease refuses only the write that brings the cause. A stored workload gets a warning, also from
   'podlease doctor'. You can still update it, scale it, and undo a remedy.
@@ -83,19 +84,17 @@ a part, podlease does not fit the workload: [go back](../how-to/adopt.md#go-back
 | 'volumeClaimTemplates', or an 'ephemeral' volume | 'volume/NAME' | the same |
 | a 'hostPath', except for time zones and certificates, or for Pods on one machine | 'volume/NAME' | the same |
 | a fixed address, as from Multus, or 'hostname' with 'subdomain' | 'address/NAME' | a Service |
-| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop-each-term' | see [hooks](../lifecycle.md#hooks) |
+| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop-each-term' or 'hook/preStop' | see [hooks](../lifecycle.md#hooks) |
 | a Service, unless headless, whose clients a standby would refuse | 'service/NAME' | the role label in its selector |
-| a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | a Service for metrics |
+| a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | [a Service for metrics](../monitoring.md#your-apps-metrics-and-alerts) |
 | such annotations on the Pod | 'service/prometheus.io' | the same |
 
-- With the name 'hook/preStop' instead, the kubelet keeps that hook.
 - The scratch space is '/tmp', '/var/tmp', '/run', '/var/run', '/dev/shm', '/var/cache' and '/var/log'.
 - Devices, host ports and claims that may not mount get only a note. The Pod of a Job has no such parts.
 - A write that takes a workload from one replica to more, or gives it 'standbys', brings each stored
   part again.
 - The write that only adds the mode to a stored workload gets a warning for the last three rows,
   because a Service cannot select the role yet.
-- [A Service for metrics](../monitoring.md#your-apps-metrics-and-alerts) selects only the active Pod.
 - If the webhook cannot read the Services, it refuses a write that could bring such a Service.
 
 ### What passes unchecked
