@@ -54,6 +54,19 @@ func measureForward(ctx context.Context, set settings, rep *report) error {
 	})
 }
 
+// measurePaced compares the CPU time of the forwarder and of HAProxy at ordinary rates.
+func measurePaced(ctx context.Context, set settings, rep *report) error {
+	return withResources(func(r *resources) error {
+		const connections = 1000
+		direct, ours, _ := startForwarders(r, set, connections)
+		theirs := startHAProxy(r, haproxyName, direct.address, connections, "")
+		for _, load := range pacedLoads() {
+			load.compare(ctx, r, rep, set.runs, ours, theirs)
+		}
+		return ctx.Err()
+	})
+}
+
 // mostConnections returns 10 000, or less if the limit of open files is too low for that.
 func mostConnections(r *resources) int {
 	var limit syscall.Rlimit

@@ -56,10 +56,9 @@ type tcpLoad struct {
 }
 
 func tcpLoads() []tcpLoad {
-	connect := func(conn *net.TCPConn, _ []byte) error { return oneRequest(conn.RemoteAddr().String()) }
 	return []tcpLoad{
 		{"round trip", "µs", "trip", true, 1, modeEcho, messageSize, roundTrip},
-		{"new connection", "µs", "connection", true, 1, modeEcho, 0, connect},
+		{"new connection", "µs", "connection", true, 1, modeEcho, 0, connectAgain},
 		{"round trips of 64 clients", "1/s", "trip", false, 64, modeEcho, messageSize, roundTrip},
 		{"download", "MB/s", "MB", false, 1, modeDownload, megabyte, fill},
 		{"downloads of 8 clients", "MB/s", "MB", false, 8, modeDownload, megabyte, fill},
@@ -127,6 +126,8 @@ func roundTrip(conn *net.TCPConn, buffer []byte) error {
 	}
 	return fill(conn, buffer)
 }
+
+func connectAgain(conn *net.TCPConn, _ []byte) error { return oneRequest(conn.RemoteAddr().String()) }
 
 // oneRequest connects, sends a byte, and reads the reply to its end.
 func oneRequest(address string) error {

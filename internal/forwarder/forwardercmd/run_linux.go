@@ -68,8 +68,9 @@ func listen(ctx context.Context, o *options) (listeners []*os.File, _ error) {
 func newWorker(ctx context.Context, listeners []*os.File) *exec.Cmd {
 	worker := exec.CommandContext(ctx, "/proc/self/exe")
 	worker.Args = append([]string{workerName}, os.Args[1:]...)
-	// The relay needs one processor. Without a second one, Go would take it away during each wait.
-	worker.Env = append(os.Environ(), "GOMAXPROCS=2")
+	// A busy relay keeps one processor while it waits, so the other goroutines need a second one. Go's
+	// signal for preemption would wake it every 10 ms.
+	worker.Env = append(os.Environ(), "GOMAXPROCS=2", "GODEBUG="+os.Getenv("GODEBUG")+",asyncpreemptoff=1")
 	worker.Stderr, worker.ExtraFiles = os.Stderr, listeners
 	worker.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	worker.Cancel = func() error {
