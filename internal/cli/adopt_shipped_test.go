@@ -27,8 +27,15 @@ func shippedManifests(t *testing.T) (all []shipped) {
 		return string(text)
 	}
 	snippets, _ := filepath.Glob("../../docs/snippets/*.yaml")
+	pages, _ := filepath.Glob("../../docs/*.md")
 	for _, file := range snippets {
-		all = append(all, shipped{file, read(file), read("../../README.md")})
+		var naming []string
+		for _, page := range pages {
+			if text := read(page); strings.Contains(text, "snippets/"+filepath.Base(file)) {
+				naming = append(naming, text)
+			}
+		}
+		all = append(all, shipped{file, read(file), strings.Join(naming, "\n")})
 	}
 	examples, _ := filepath.Glob("../../examples/*/manifest.yaml")
 	for _, file := range examples {
