@@ -61,7 +61,8 @@ func keepsImages(i installation) {
 		i.t.Helper()
 		objects := i.kubectl("get", "deployments,statefulsets,configmaps", "--output=yaml",
 			"--selector=app.kubernetes.io/part-of=podlease")
-		images := imageName.FindAllString(strings.Join(objects, " "), -1)
+		hooks := i.words(i.helmTool, []string{"get", "hooks", "podlease"}) // only helm test runs the tool's image
+		images := imageName.FindAllString(strings.Join(slices.Concat(objects, hooks), " "), -1)
 		slices.Sort(images)
 		i.Expect(slices.Compact(images)).To(ConsistOf(path+"podlease-controller:"+tag, path+"podlease-sidecar:"+tag,
 			path+"podlease:"+tag, "docker.io/library/redis:own"))
