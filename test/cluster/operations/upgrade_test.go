@@ -40,24 +40,26 @@ func TestUpgrade(t *testing.T) {
 		c.start(t, ranked, server, cron, halted).upgradeAndReturn(today, "--set-string="+testcluster.ImageTags(tag))
 	})
 	t.Run("with digests", func(t *testing.T) {
-		controller := func(tag string) string { return pin(t, "image", "podlease-controller", tag) }
-		sidecar := func(tag string) string { return pin(t, "sidecar.image", "podlease-sidecar", tag) }
-		NewWithT(t).Expect(c.upgrade(t.Context(), "--wait", controller(c.tag), sidecar(c.tag))).To(Succeed())
-		// After the first step, today's webhook injects the released sidecar.
-		c.start(t, ranked, server, cron, halted).upgradeAndReturn(today, controller(tag), sidecar(tag))
+		// As the changelog says, the pin of the sidecar changes in the same upgrade.
+		pins := func(tag string) string {
+			return "--set-string=" + pin(t, "image", "podlease-controller", tag) + "," +
+				pin(t, "sidecar.image", "podlease-sidecar", tag)
+		}
+		NewWithT(t).Expect(c.upgrade(t.Context(), "--wait", pins(c.tag))).To(Succeed())
+		c.start(t, ranked, server, cron, halted).upgradeAndReturn(today, pins(tag))
 	})
 }
 
-// pin returns the flag of Helm that sets the digest of a loaded image.
+// pin returns the value for Helm that sets the digest of a loaded image.
 func pin(t *testing.T, value, program, tag string) string {
 	digest, err := testcluster.Run(t.Context(), "", script, "digest", "ghcr.io/podlease/"+program+":"+tag)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	return "--set-string=" + value + ".digest=" + digest
+	return value + ".digest=" + digest
 }
 
-// upgradeAndReturn makes one upgrade for each flag, and then a rollback to the release. A restart of the
-// workloads follows each step. One workload is paused all the time.
-func (r *run) upgradeAndReturn(today *cluster, flags ...string) {
+// upgradeAndReturn makes an upgrade, and then a rollback to the release. A restart of the workloads
+// follows each step. One workload is paused all the time.
+func (r *run) upgradeAndReturn(today *cluster, flag string) {
 	endPause := r.mayEndTerms(halted.Name, cause.Pause)
 	r.Expect(r.podlease("pause", halted.Name)).Error().NotTo(HaveOccurred())
 	paused := boottime.Now()
@@ -65,12 +67,10 @@ func (r *run) upgradeAndReturn(today *cluster, flags ...string) {
 	r.scale(ranked, 4)
 	r.settle(ranked)
 
-	for _, flag := range flags {
-		r.changeAndRestart(func() {
-			r.log("helm upgrade", flag)
-			r.Expect(today.upgrade(r.t.Context(), "--wait", "--timeout=10m", flag)).To(Succeed())
-		})
-	}
+	r.changeAndRestart(func() {
+		r.log("helm upgrade", flag)
+		r.Expect(today.upgrade(r.t.Context(), "--wait", "--timeout=10m", flag)).To(Succeed())
+	})
 	r.Expect(r.redisFlags()).To(And(ContainSubstring("rediss://"), Not(ContainSubstring(":6379"))))
 
 	r.changeAndRestart(func() {
