@@ -46,6 +46,7 @@ func measureFootprint(ctx context.Context, set settings, rep *report) error {
 		}
 		for _, p := range processes {
 			if p.sidecar != nil {
+				p.addAsked(ctx, r, rep)
 				p.addScraped(ctx, r, rep)
 			}
 		}
@@ -89,6 +90,20 @@ func (p *process) addTo(r *resources, rep *report) {
 	line.Measure, line.Unit = "cpu", "% of a core"
 	line.P50, line.P99, line.Max = percent, percent, percent
 	rep.add(line)
+}
+
+// addAsked measures the CPU time beside an app that asks for its role ten times a second.
+func (p *process) addAsked(ctx context.Context, r *resources, rep *report) {
+	const calls, pause = 50, 100 * time.Millisecond
+	before, start := cpuTime(r, p.pid), time.Now()
+	for range calls {
+		if _, err := p.sidecar.Get(ctx, "/leader"); err != nil {
+			r.Fatalf("ask the %s: %w", p.role, err)
+		}
+		sleep(ctx, pause)
+	}
+	percent := 100 * float64(cpuTime(r, p.pid)-before) / float64(time.Since(start))
+	rep.figure("cpu", p.library, 3, p.role+", asked", 1, percent, "% of a core")
 }
 
 // scrapes is how many scrapes a sidecar gets, at one a second, between two garbage collections that

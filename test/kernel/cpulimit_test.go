@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/testkit/exectest"
 )
 
 var busyRuns = flag.Int("busy", 1, "how often an app with 200 busy threads loses its sidecar")
 
-// worker is a Pod under a CPU limit.
+// worker is a Pod under a CPU limit, whose guard also answers a probe.
 type worker struct {
 	exectest.BusyApp
 	app, sidecar *container
+	kubelet      *kubelet
 }
 
 func startWorker(t *testing.T, threads int) *worker {
@@ -26,10 +26,11 @@ func startWorker(t *testing.T, threads int) *worker {
 	installTool()
 	w := &worker{BusyApp: exectest.NewBusyApp(t)}
 	command := append([]string{"busybox"}, w.Command(threads)...)
-	p := newPod(t, map[string]string{annotations.Mode: "worker"}, command...)
+	p := newProbedPod(t, command)
 	w.app = p.start("app")
 	w.limit(1000) // podlease exec looks for it when the command starts, which needs the sidecar
 	w.sidecar = p.startSidecar()
+	w.kubelet = p.startKubelet()
 	return w
 }
 

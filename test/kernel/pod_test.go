@@ -59,10 +59,14 @@ type pod struct {
 // newPod passes a Pod with these annotations through the webhook's code. The Pods of a test share a lock.
 func newPod(t *testing.T, wanted map[string]string, command ...string) *pod {
 	t.Helper()
+	return newPodWith(t, wanted, corev1.Container{Command: command})
+}
+
+func newPodWith(t *testing.T, wanted map[string]string, app corev1.Container) *pod {
+	t.Helper()
 	p := &pod{network: newNetwork(), t: t}
-	manifest := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{
-		Name: "app", Command: command, Ports: []corev1.ContainerPort{{Name: "http", ContainerPort: appPort}},
-	}}}}
+	app.Name, app.Ports = "app", []corev1.ContainerPort{{Name: "http", ContainerPort: appPort}}
+	manifest := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{app}}}
 	manifest.Name = fmt.Sprint("pod", p.network)
 	lock := "shop/" + filepath.Base(t.Name())
 	manifest.Annotations = map[string]string{annotations.Inject: "true", annotations.Lock: lock}
