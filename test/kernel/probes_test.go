@@ -81,7 +81,7 @@ func TestAFloodOfTheProbesPortCostsNoProbeAndNoCPUTime(t *testing.T) {
 	flood.Wait()
 
 	t.Logf("the kernel has accepted %d connections of the flood", accepted.Load())
-	if n := accepted.Load(); n == 0 || n > 5000 { // the listener's queue may be full before the guard runs
+	if n := accepted.Load(); n == 0 || n > 1000 { // the listeners' queues fill before the guard runs
 		t.Errorf("%d connections have reached the guard, want only the first ones", n)
 	}
 	if now := w.kubelet.leadership(); now.Term != term || w.kubelet.failed.Load() > failed {

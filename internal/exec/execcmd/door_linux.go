@@ -1,7 +1,9 @@
 package execcmd
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,19 +12,24 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/podlease/podlease/internal/base/tcpbuffer"
 )
 
 const (
 	// After maxStrangers connections within doorTime, the door closes for doorTime.
 	maxStrangers = 16
 	doorTime     = time.Minute
-	// maxKnown bounds the filter. The kubelet has one address.
+	// maxKnown bounds the program. The kubelet has one address.
 	maxKnown = 8
 )
 
 // door lets the kernel drop a flood of connections from addresses that have never sent the key. Under
 // a CPU limit, even refusing them would take the time of the guard and of the app. A limit on the rate
 // would make the kubelet wait among them. The door opens again, because the kubelet's address may change.
+//
+// A closed door sends strangers to a second listener, the sink, which accepts nothing. A socket filter
+// would be simpler, but newer kernels allow that only with CAP_NET_ADMIN.
 type door struct {
 	listener net.Listener
 
@@ -31,6 +38,7 @@ type door struct {
 	strangers int
 	since     time.Time // of the count
 	closed    bool
+	sink      net.Listener
 }
 
 func newDoor(listener net.Listener) *door { return &door{listener: listener} }
@@ -50,7 +58,7 @@ func (d *door) admit(client net.Addr) {
 }
 
 // count records a new connection. The door stays open until the kubelet's address is known.
-func (d *door) count(client net.Addr) {
+func (d *door) count(ctx context.Context, client net.Addr) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed || slices.Contains(d.known, addressOf(client)) {
@@ -65,39 +73,69 @@ func (d *door) count(client net.Addr) {
 	}
 
 	d.closed = true
-	filter := onlyFrom(d.known)
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]} //nolint:gosec // see maxKnown
-	d.control(func(fd int) error {
-		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
-	})
+	if d.steer() { // without that, the sink would get half of the kubelet's probes
+		d.sink, _ = listenShared(ctx, d.listener.Addr().String(), 0) // without it, the limit on connections remains
+	}
 	time.AfterFunc(doorTime, d.open)
 }
 
 func (d *door) open() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.closed = false
-	d.control(func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) })
-}
-
-// control ignores errors: where a kernel refuses the filter, the limit on connections remains.
-func (d *door) control(set func(fd int) error) {
-	if socket, ok := d.listener.(syscall.Conn); ok {
-		if raw, err := socket.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { _ = set(int(fd)) })
-		}
+	if d.sink != nil {
+		_ = d.sink.Close()
 	}
+	d.closed, d.sink = false, nil
 }
 
-// onlyFrom returns a socket filter (see socket(7)) that passes only the packets of these sources.
+// steer sends strangers to the port's second listener, while there is one. It reports whether the kernel
+// does that. A sandbox may accept options that it ignores, so the kernel must also refuse a wrong program.
+func (d *door) steer() bool {
+	attach := func(program []unix.SockFilter) error {
+		return control(d.listener, func(fd int) error {
+			return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_REUSEPORT_CBPF,
+				&unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]}) //nolint:gosec // see maxKnown
+		})
+	}
+	withoutResult := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_IMM}}
+	return attach(withoutResult) != nil && attach(bySource(d.known)) == nil
+}
+
+// listenShared opens a port that a second listener can share. The kernel queues few connections.
+func listenShared(ctx context.Context, address string, queue int) (net.Listener, error) {
+	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			tcpbuffer.Socket(fd).PrepareListener()
+			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) // or steer fails
+		})
+	}}
+	config.SetMultipathTCP(false) // such a listener refuses some options
+	listener, err := config.Listen(ctx, "tcp", address)
+	if err == nil {
+		_ = control(listener, func(fd int) error { return unix.Listen(fd, queue) }) // or the system's length stays
+	}
+	return listener, err
+}
+
+func control(listener net.Listener, set func(fd int) error) error {
+	raw, err := listener.(*net.TCPListener).SyscallConn() //nolint:forcetypeassert // from listenShared
+	if err != nil {
+		return err
+	}
+	closed := raw.Control(func(fd uintptr) { err = set(int(fd)) })
+	return errors.Join(closed, err)
+}
+
+// bySource returns a program (see socket(7)) that chooses the first listener for these sources, and the
+// second one for all others.
 //
 //nolint:gosec // the offsets are small
-func onlyFrom(sources []netip.Addr) (filter []unix.SockFilter) {
+func bySource(sources []netip.Addr) (filter []unix.SockFilter) {
 	const (
 		ipHeader           = 1<<32 - 0x100000 // SKF_NET_OFF
 		sourceV4, sourceV6 = 12, 8
 		word               = 4
-		wholePacket        = 1<<32 - 1
+		first, second      = 0, 1
 	)
 	for _, source := range sources {
 		address, offset := source.AsSlice(), uint32(ipHeader+sourceV6)
@@ -110,7 +148,7 @@ func onlyFrom(sources []netip.Addr) (filter []unix.SockFilter) {
 				unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset},
 				unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ, K: binary.BigEndian.Uint32(address), Jf: toNextSource})
 		}
-		filter = append(filter, unix.SockFilter{Code: unix.BPF_RET, K: wholePacket})
+		filter = append(filter, unix.SockFilter{Code: unix.BPF_RET, K: first})
 	}
-	return append(filter, unix.SockFilter{Code: unix.BPF_RET})
+	return append(filter, unix.SockFilter{Code: unix.BPF_RET, K: second})
 }
