@@ -66,7 +66,7 @@ func (l pacedLoad) cost(r *resources, p tcpPath) float64 {
 	before, start, steps := p.cpu(r), time.Now(), pacedTurn.Seconds()
 	if l.rate > 0 {
 		steps *= l.rate
-		gaps := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // each proxy gets the same times
+		gaps := rand.New(rand.NewPCG(1, 1)) // each proxy gets the same times
 		buffer, due := make([]byte, messageSize), start
 		for range int(steps) {
 			due = due.Add(time.Duration(gaps.ExpFloat64() / l.rate * float64(time.Second)))
