@@ -63,7 +63,7 @@ podlease refuses these writes of a workload, because work could be doubled or lo
 | forwards a port of a Service with 'externalTrafficPolicy: Local' | readiness gating, or 'accept: service/NAME' |
 | raises 'replicas' while Kubernetes would add an old Pod | the mode first, and the replicas after its rollout |
 | has readiness gating, and new Pods that wait for old ones | the gating in a second apply, or 'Recreate' |
-| begins a rollout that deletes first, beside [a stuck old Pod](controller.md#old-pods) | [end that Pod](../runbook.md#waits-for-old-pod) first |
+| begins a rollout that deletes first, beside [a stuck old Pod](controller.md#old-pods) | that Pod's end first |
 
 - podlease refuses only the write that brings the cause. A stored workload gets a warning, also from
   'podlease doctor'. You can still update it, scale it, and undo a remedy.
@@ -84,11 +84,13 @@ a part, podlease does not fit the workload: [go back](../how-to/adopt.md#go-back
 | 'volumeClaimTemplates', or an 'ephemeral' volume | 'volume/NAME' | the same |
 | a 'hostPath', except for time zones and certificates, or for Pods on one machine | 'volume/NAME' | the same |
 | a fixed address, as from Multus, or 'hostname' with 'subdomain' | 'address/NAME' | a Service |
-| the app's 'preStop' hook, if it does more than sleep | 'hook/preStop-each-term' or 'hook/preStop' | see [hooks](../lifecycle.md#hooks) |
+| the app's 'preStop' hook, unless it only sleeps | 'hook/preStop-each-term' or 'hook/preStop' | see below |
 | a Service, unless headless, whose clients a standby would refuse | 'service/NAME' | the role label in its selector |
-| a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | [a Service for metrics](../monitoring.md#your-apps-metrics-and-alerts) |
+| a Service whose 'prometheus.io' annotations lead to a forwarded port | 'service/NAME' | a Service for metrics |
 | such annotations on the Pod | 'service/prometheus.io' | the same |
 
+- The guide explains [the two names of a hook](../lifecycle.md#hooks), and
+  [a Service for metrics](../monitoring.md#your-apps-metrics-and-alerts).
 - The scratch space is '/tmp', '/var/tmp', '/run', '/var/run', '/dev/shm', '/var/cache' and '/var/log'.
 - Devices, host ports and claims that may not mount get only a note. The Pod of a Job has no such parts.
 - A write that takes a workload from one replica to more, or gives it 'standbys', brings each stored
