@@ -32,7 +32,7 @@ var _ = Describe("The chart", Label("chart"), Ordered, ContinueOnFailure, func()
 		newNamespace(ctx, shop.namespace)
 		plainPod = storedPlain(ctx, shop)
 		install(ctx)
-		// This does not wait for the controller, because users do not either.
+		// This does not wait for Redis, because users do not either.
 		shop.deploy(ctx, 3, "inject", "true")
 		shop.serve(ctx)
 	}, NodeTimeout(timeout))

@@ -42,6 +42,9 @@ func helm(ctx context.Context, args ...string) string {
 func install(ctx context.Context, values ...string) {
 	GinkgoHelper()
 	helm(ctx, installArgs(values...)...)
+	// The API server accepts no workload with a key of podlease before the controller checks it.
+	Eventually(dryRunOfDeployment).WithContext(ctx).WithArguments(workload{namespace: "default"}).
+		WithTimeout(timeout).WithPolling(200 * time.Millisecond).Should(Succeed())
 }
 
 func installArgs(values ...string) []string {
