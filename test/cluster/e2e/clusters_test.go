@@ -186,5 +186,5 @@ func installOnNodes(ctx context.Context, kubeconfig, name string, nodes []string
 		"--from-literal=username=podlease", "--from-literal=password="+sharedPassword)
 	helm(ctx, append(installArgs("clusterName="+name, "quorums.default.secretName=redis-credentials",
 		"quorums.default.namespaces=all", "quorums.default.nodes={redis://"+strings.Join(nodes, ",redis://")+"}"),
-		"--kubeconfig", kubeconfig)...)
+		"--kubeconfig", kubeconfig, "--wait")...)
 }
