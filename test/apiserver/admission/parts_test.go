@@ -165,7 +165,7 @@ var _ = DescribeTable("The manual's steps work for stored parts that are not acc
 		Expect(s.replicas()).To(BeEquivalentTo(2))
 		follow("runbook.md", "Take podlease out", 1)
 		Expect(s.replicas()).To(BeEquivalentTo(1))
-		follow("runbook.md", "Bring podlease back", 0, 2)
+		follow("runbook.md", "Bring podlease back", 0, 1, 3)
 		Expect(s.replicas()).To(BeEquivalentTo(2))
 	},
 	Entry("with two replicas", worker("Deployment")),

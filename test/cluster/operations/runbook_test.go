@@ -3,7 +3,6 @@ package operations_test
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -78,14 +77,13 @@ func (r *run) takePodleaseOut(w workload) {
 }
 
 func (r *run) bringPodleaseBack(w workload) {
-	blocks := r.runbook("Bring podlease back", 3)
-	if !w.selectsRole() {
-		blocks = slices.Delete(blocks, 1, 2)
-	}
-	for _, commands := range blocks {
-		if w.StatefulSet { // the edits that the page asks for
+	const ofStrategy, ofService = 1, 2
+	for i, commands := range r.runbook("Bring podlease back", 4) {
+		if i == ofStrategy && w.StatefulSet || i == ofService && !w.selectsRole() {
+			continue
+		}
+		if w.StatefulSet { // the edit that the page asks for
 			commands = strings.ReplaceAll(commands, "deployment/orders", "statefulset/orders")
-			commands = regexp.MustCompile(`.*strategy.*\n`).ReplaceAllString(commands, "")
 		}
 		r.follow(commands, w)
 	}
