@@ -12,7 +12,8 @@ import (
 
 var healthStories = []story{
 	{"sick-exec-probe", "moves to a ready standby when its exec probe fails", movesWhenSick(execProbe)},
-	{"sick-under-exec", "moves to a standby when its probe fails under on-loss: exec", movesWhenSick(underExec)},
+	{"sick-under-exec", "moves to a standby when its probe fails under on-loss: exec and app-health: strict",
+		movesWhenSick(underExec, annotation("app-health: strict"))},
 	{"sick-grpc", "moves to a ready standby when its gRPC probe fails", movesWhenFrozen},
 	{"short-failure", "stays active while its probe fails less often than the threshold", staysDuringShortFailure},
 	{"host-header", "serves with a probe that needs a Host header",
@@ -53,9 +54,9 @@ func staysDuringShortFailure(a *app) {
 // within 5 s, and the Service follows.
 const takeOverCost = int((5*time.Second + serviceDelay) / visitInterval)
 
-func movesWhenSick(patch string) func(*app) {
+func movesWhenSick(patches ...string) func(*app) {
 	return func(a *app) {
-		sick := a.startNginx(patch)
+		sick := a.startNginx(patches...)
 		a.Expect(a.cost("failed probe", func() { // nginx still answers until the verdict
 			a.kubectl("exec", sick, "--container=app", "--", "touch", "/tmp/sick")
 			a.server(sick)
