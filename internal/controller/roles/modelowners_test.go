@@ -240,6 +240,32 @@ func TestTheReplacementOfARelabelledHolderIsReadyAtOnce(t *testing.T) {
 	}
 }
 
+func TestAPodThatIsRelabelledOnTrialStillProvesItsRevision(t *testing.T) {
+	for name, broken := range map[string]bool{"alone": false, "before a broken release": true} {
+		t.Run(name, func(t *testing.T) {
+			s := ungatedScenario(0)
+			s.kind, s.replicas, s.surge, s.unavailable, s.minReady = "ReplicaSet", 1, 1, 0, 0
+			s.probes, s.release = []probeSet{{readiness: true, period: 2}}, app{exits: true, code: 1}
+			c := &cluster{scenario: s, t: t, podlease: true, now: today, newest: 1, deliveries: deliveries{}}
+			if !c.run(time.Minute, c.rolledOut) || commandCondition(c.holder.Pod).Reason != string(commandStarted) {
+				t.Fatal("the first Pod is not Ready during its trial")
+			}
+			c.relabel(c.holder)
+			c.run(time.Second, never)
+			if broken {
+				c.newest++
+			}
+
+			if !c.run(worksAfter+5*time.Second, func() bool { return len(c.that(c.available)) > 0 }) {
+				t.Error("the Service has no endpoint, although the revision has worked for the length of a trial")
+			}
+			if !c.keepsWorking(1) || !c.ownedPodServes() {
+				t.Error("no owned Pod of the good revision is active and Ready")
+			}
+		})
+	}
+}
+
 func TestARollbackToAStrayPodsRevisionGetsATrial(t *testing.T) {
 	c := surging(t, probeSet{readiness: true}, app{})
 	c.relabel(c.holder)

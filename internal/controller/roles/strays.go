@@ -61,7 +61,8 @@ func (p *planner) liveStrays() []candidate {
 	return filter(p.candidates, func(c candidate) bool { return c.stray && c.alive })
 }
 
-// rankStrays ranks a fallback like an old revision, and each other stray Pod last.
+// rankStrays ranks a fallback like an old revision, and each other stray Pod last. Their gates follow the rules
+// of old Pods: an orphaned ReplicaSet still makes Pods, and a Pod can become stray during its trial.
 func (p *planner) rankStrays() {
 	for _, c := range p.liveStrays() {
 		reason := stray
@@ -69,9 +70,7 @@ func (p *planner) rankStrays() {
 			reason = ofOldRevision
 		}
 		p.ranks.lower(reason, c)
-		if c.gateReason() == "" { // an orphaned ReplicaSet still makes Pods, which must become Ready
-			p.setGate(c, true, oldRevision, time.Time{})
-		}
+		p.gateOld(update{}, c)
 	}
 }
 
