@@ -14,8 +14,9 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// stuckLimit is how long a script may block a Redis node, until the kubelet has restarted it.
-const stuckLimit = 20 * time.Second
+// stuckLimit is how long a script may block a Redis node, until the kubelet has restarted it. With TLS, which is
+// the default, the next probe begins within 20 s, and two probes wait 95 s each. The restart gets 10 s.
+const stuckLimit = 220 * time.Second
 
 // specsOfRedisNodes test the Redis nodes that the chart deploys.
 func specsOfRedisNodes(shop workload) {
@@ -28,20 +29,20 @@ func specsOfRedisNodes(shop workload) {
 		restarts := redisContainer(ctx, node).RestartCount
 		start := boottime.Now()
 		script := exec.CommandContext(ctx, "kubectl", shop.redisCommand(ctx, node, "EVAL", "while true do end", "0")...)
+		script.Stdout, script.Stderr = GinkgoWriter, GinkgoWriter // a failure then shows a refusal of the script
 		Expect(script.Start()).To(Succeed())
 		Eventually(func(g Gomega) {
 			now := redisContainer(ctx, node)
 			g.Expect(now.RestartCount).To(BeNumerically(">", restarts))
 			g.Expect(now.State.Running).NotTo(BeNil())
-		}).WithContext(ctx).WithTimeout(timeout).WithPolling(100 * time.Millisecond).Should(Succeed())
+		}).WithContext(ctx).WithTimeout(stuckLimit).WithPolling(time.Second).Should(Succeed())
 		took := boottime.Now() - start
 		_ = script.Wait() // the restart ends it with an error
 		report("blocked Redis node restarted after", "%v", took.Round(100*time.Millisecond))
-		Expect(took).To(BeNumerically("<=", stuckLimit))
 		v.expectSameTerm(run)
 		v.expectOneLabel()
 		redisReady(ctx)
-	}, SpecTimeout(2*timeout))
+	}, SpecTimeout(stuckLimit+2*timeout))
 
 	It("a workload becomes active on Redis nodes that accept only TLS", func(ctx context.Context) {
 		const ns = "encrypted"
