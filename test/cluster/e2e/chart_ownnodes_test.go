@@ -42,6 +42,7 @@ var _ = Describe("Redis nodes that each have their own user, password and CA", o
 
 		w := workload{"managed", "ledger"}
 		newNamespace(ctx, "managed")
+		w.waitAdmitted(ctx)
 		w.deploy(ctx, 1, "inject", "true")
 		for _, server := range servers {
 			Eventually(func() int64 { return server.Client().Exists(ctx, "podlease:managed/ledger").Val() }).

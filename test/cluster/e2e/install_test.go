@@ -42,8 +42,14 @@ func helm(ctx context.Context, args ...string) string {
 func install(ctx context.Context, values ...string) {
 	GinkgoHelper()
 	helm(ctx, installArgs(values...)...)
-	// The API server accepts no workload with a key of podlease before the controller checks it.
-	Eventually(dryRunOfDeployment).WithContext(ctx).WithArguments(workload{namespace: "default"}).
+	workload{namespace: "default"}.waitAdmitted(ctx)
+}
+
+// waitAdmitted waits until the workload's namespace can use podlease. The API server accepts no workload with a key of
+// podlease before the controller checks it.
+func (w workload) waitAdmitted(ctx context.Context) {
+	GinkgoHelper()
+	Eventually(dryRunOfDeployment).WithContext(ctx).WithArguments(w).
 		WithTimeout(timeout).WithPolling(200 * time.Millisecond).Should(Succeed())
 }
 
