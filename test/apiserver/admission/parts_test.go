@@ -177,7 +177,7 @@ func (s singleton) follow(code string, applied draft) {
 var _ = DescribeTable("The manual's steps work for stored parts that are not accepted",
 	func(ctx SpecContext, workload draft) {
 		workload = withVolume(workload, "emptyDir: {}").pod(migrates)
-		s := among(ctx, front("", ""), workload.meta(restored))
+		s := among(ctx, front("", ""), roleFront.meta("name: orders"), workload.meta(restored))
 		Expect(s.put(workload)).To(Succeed())
 		strategy := s.run("kubectl", "get", "deployment/orders", "--output=jsonpath={.spec.strategy}")
 		follow := func(page, heading string, blocks ...int) {
@@ -191,9 +191,15 @@ var _ = DescribeTable("The manual's steps work for stored parts that are not acc
 
 		follow("how-to/migrate.md", "With a new version", 0)
 		Expect(s.replicas()).To(BeEquivalentTo(2))
-		follow("runbook.md", "Take podlease out", 1)
+		follow("runbook.md", "Take podlease out", 0, 1)
 		Expect(s.replicas()).To(BeEquivalentTo(1))
-		follow("runbook.md", "Bring podlease back", 0, 1, 3)
+		for block := range 5 {
+			follow("runbook.md", "Bring podlease back", block)
+			if s.replicas() > 1 {
+				Expect(s.run("kubectl", "get", "service/orders", "--output=jsonpath={.spec.selector}")).
+					To(ContainSubstring("podlease.io/role"), "clients reach a standby after block %d", block)
+			}
+		}
 		Expect(s.replicas()).To(BeEquivalentTo(2))
 	},
 	Entry("with two replicas", worker("Deployment")),

@@ -81,8 +81,8 @@ func (r *run) takePodleaseOut(w workload) (strategy string) {
 }
 
 func (r *run) bringPodleaseBack(w workload, strategy string) {
-	const ofStrategy, ofService = 1, 2
-	for i, commands := range r.runbook("Bring podlease back", 4) {
+	const ofService, ofStrategy = 1, 3
+	for i, commands := range r.runbook("Bring podlease back", 5) {
 		if i == ofStrategy && w.StatefulSet || i == ofService && !w.selectsRole() {
 			continue
 		}
