@@ -193,6 +193,11 @@ var _ = Describe("podlease doctor", func() {
 			p.Labels, p.Annotations = nil, map[string]string{"podlease.io/inject": "true"}
 			p.Spec.InitContainers = nil
 		}}.create(ctx)
+		_, err := admin.CoreV1().Pods(ns).Create(ctx, &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: "plain-pending", Annotations: map[string]string{"podlease.io/inject": "true"}},
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}}},
+		}, metav1.CreateOptions{})
+		Expect(err).NotTo(HaveOccurred())
 		createService(ctx, ns, "typo", map[string]string{"app": "wbe", "podlease.io/role": "active"})
 		createService(ctx, ns, "fits", map[string]string{"pod-template-hash": "5d", "podlease.io/role": "active"})
 		createEndpoint(ctx, ns, "fits", true)
@@ -219,7 +224,7 @@ var _ = Describe("podlease doctor", func() {
 			"secret-missing":            "bad/podlease-default",
 			"service-selects-no-pod":    "the Service bad/typo has no endpoint",
 			"sidecar-does-not-answer":   "bad/web-c",
-			"sidecar-missing":           "bad/lost-a, bad/plain-a",
+			"sidecar-missing":           "bad/lost-a, bad/plain-a, bad/plain-pending",
 			"versions-differ":           "sidecar 0.9.0 (1), sidecar 1.0.0",
 			"webhook-without-endpoints": "podlease-system/podlease-webhook",
 		} {
