@@ -55,7 +55,7 @@ func TestAWSRefusesANamedHealthPortBesideANamedTarget(t *testing.T) {
 	expectFinding(t, forwarding(), checkedAt("28442", "web"))
 	w, _ := advice.AsWorkload(forwarding())
 	got := w.Findings(checkedAt("8080", "web"), advice.Adopt)
-	if len(got) != 2 || !strings.Contains(got[1].Remedy, "traffic-port") {
+	if len(got) != 2 || !strings.Contains(got[1].Remedy(), "traffic-port") {
 		t.Errorf("findings %q, want the warning together with the advice to name the targetPort", got)
 	}
 }

@@ -28,23 +28,20 @@ func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 	standby := c.endpoint(w.Pod, annotations.RoleStandby)
 
 	missing := w.policiesBeside(c.Policies)
-	for _, port := range c.NeededPorts(w.Outline) {
-		if port.Peer {
-			if !c.Allows(active, ingress, standby, port.Number) {
-				missing.allow(ingress, both(own, c.isolating(active, ingress)[0].Spec.PodSelector), ownPods, port.Number)
+	for _, g := range w.gaps(c) {
+		if g.Peer {
+			limited := active
+			if g.Direction == egress {
+				limited = standby
 			}
-			if !c.Allows(standby, egress, active, port.Number) {
-				missing.allow(egress, both(own, c.isolating(standby, egress)[0].Spec.PodSelector), ownPods, port.Number)
-			}
-			continue
+			missing.allow(g.Direction, both(own, c.isolating(limited, g.Direction)[0].Spec.PodSelector), ownPods, g.Number)
 		}
-
-		for _, r := range c.lostRules(w.Outline, port) {
+		for _, r := range g.lost {
 			switch {
 			case r.direction == ingress:
-				missing.allow(ingress, both(own, r.policy.Spec.PodSelector), r.peers, port.Number)
+				missing.allow(ingress, both(own, r.policy.Spec.PodSelector), r.peers, g.Number)
 			case !r.isOutside(w.Namespace): // for others, the finding says what to do
-				missing.allow(egress, r.policy.Spec.PodSelector, ownPods, port.Number)
+				missing.allow(egress, r.policy.Spec.PodSelector, ownPods, g.Number)
 			}
 		}
 	}

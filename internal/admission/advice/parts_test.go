@@ -116,7 +116,7 @@ func TestAHookThatAlsoSleepsActs(t *testing.T) {
 
 func TestTheRemedyForAnInitContainerNamesAStartupProbe(t *testing.T) {
 	got := partsOf(t, "initContainers: [{name: migrate}]")
-	if len(got) != 1 || !strings.Contains(got[0].Remedy, "startupProbe") {
+	if len(got) != 1 || !strings.Contains(got[0].Remedies[0].Text, "startupProbe") {
 		t.Errorf("parts %v, want one whose remedy names a startupProbe, or the trial cuts a long step", got)
 	}
 }

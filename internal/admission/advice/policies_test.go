@@ -89,25 +89,24 @@ func TestPolicyThatOmitsAPortIsNamed(t *testing.T) {
 		kind     podplan.FindingKind
 		text     string
 	}{
-		"no policy":      {target: "8080"},
-		"both by name":   {target: "http", policies: []string{in("web", "http")}},
-		"both by number": {target: "8080", policies: []string{in("web", "8080")}},
-		"all ports":      {target: "8080", policies: []string{in("web", "http"), "{ingress: [{}]}"}},
-		"both numbers":   {target: "8080", policies: []string{in("web", "http"), in("web", "8080")}},
+		"both by name": {target: "http", policies: []string{in("web", "http")}},
+		"all ports":    {target: "8080", policies: []string{in("web", "http"), "{ingress: [{}]}"}},
+		"both numbers": {target: "8080", policies: []string{in("web", "http"), in("web", "8080")}},
 		"two rules replace one": {target: "http", policies: []string{in("web", "http"), in("shop", "http"),
 			"{ingress: [{from: [{podSelector: {matchLabels: {app: web}}}, {podSelector: {matchLabels: {app: shop}}}], " +
 				"ports: [{port: 8080}]}]}"}},
 		"the policy by name": {"8080", []string{in("web", "http"), in("web", "28442")}, closed,
 			"no NetworkPolicy allows port 8080, to which Service orders leads, so its clients fail"},
-		"the Service by name": {"http", []string{in("web", "8080")}, closed, "allow the same clients at port 28442"},
-		"closed before too":   {"8080", []string{"{}"}, omits, "no NetworkPolicy allows port 8080"},
+		"the Service by name": {"http", []string{in("web", "8080")}, closed,
+			"open port 28442 for ingress from the clients of port 8080"},
+		"closed before too": {"8080", []string{"{}"}, omits, "no NetworkPolicy allows port 8080"},
 		"only some clients": {"http", []string{in("web", "http"), in("monitor", "8080")}, omits,
 			`the Ingress rules of NetworkPolicy p1 allow the app's port "http", but not port 28442`},
 		"a client's egress": {"http", []string{fmt.Sprintf(out, "8080")}, omits, "the Egress rules of NetworkPolicy p0"},
 		"egress by name":    {"http", []string{fmt.Sprintf(out, "http")}, omits, "Cilium before 1.20"},
 	} {
 		w, _ := advice.AsWorkload(wrappedServer())
-		got := w.Findings(withPolicies(t, serviceTo(c.target), c.policies...), advice.Adopt)
+		got := w.Findings(withPolicies(t, serviceTo(c.target), c.policies...), advice.Doctor) // it omits the peer ports
 		switch {
 		case c.kind == "" && len(got) == 0:
 		case len(got) != 1 || got[0].Kind != c.kind || !strings.Contains(got[0].String(), c.text):
@@ -131,8 +130,8 @@ func TestFindingPromisesOnlyAPolicyThatAdoptPrints(t *testing.T) {
 		cluster := withPolicies(t, serviceTo(c.target), c.policy)
 		cluster.Policies[0].Namespace = c.namespace
 		w, _ := advice.AsWorkload(wrappedServer())
-		got := w.Findings(cluster, advice.Adopt)
-		if len(got) != 1 || !strings.HasSuffix(got[0].Remedy, c.remedy) {
+		got := w.Findings(cluster, advice.Doctor)
+		if len(got) != 1 || !strings.HasSuffix(got[0].Remedies[0].Text, c.remedy) {
 			t.Errorf("%s: findings %q, want one that ends with %q", name, got, c.remedy)
 		}
 		if printed := len(w.MissingPolicies(cluster)) > 0; printed != (c.remedy == promise) {

@@ -17,6 +17,8 @@ type NeededPort struct {
 	Peer bool
 	// Services are those that lead to the port.
 	Services []*corev1.Service
+	// OfHost means that a hostPort leads to it.
+	OfHost bool
 }
 
 // NeededPorts returns the ports at which the forwarded ports of a Pod must be reachable. Clients
@@ -32,8 +34,9 @@ func (c Cluster) NeededPorts(o podplan.Outline) (needed []NeededPort) {
 		}
 		app, forwarder := port(r.App), port(r.Listen)
 		_, declared := podplan.NamedPort(o.Pod, r.Name)
+		forwarder.OfHost = declared.HostPort != 0
 		atApp := len(app.Services) > 0
-		atForwarder := len(forwarder.Services) > 0 || declared.HostPort != 0
+		atForwarder := len(forwarder.Services) > 0 || forwarder.OfHost
 		if atApp || !atForwarder {
 			needed = append(needed, app)
 		}

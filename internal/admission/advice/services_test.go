@@ -97,7 +97,10 @@ func TestWhichServicesRefuseANewWorker(t *testing.T) {
 		"a name that no container declares":   {shape{services: []string{"ports: [{port: 80, targetPort: web}]"}}, ""},
 		"a number that no container declares": {shape{services: []string{"ports: [{port: 81}]"}}, "service/a"},
 
-		"only a headless Service":                       {shape{services: []string{headless}}, "service/a"},
+		"only a headless Service": {shape{services: []string{headless}}, "service/a"},
+		"a headless Service with an undeclared name": {
+			shape{services: []string{"clusterIP: None, ports: [{port: 8080, targetPort: htpp}]"}}, "service/a",
+		},
 		"a headless Service beside one with an address": {shape{services: []string{headless, byRole + tcp}}, ""},
 		"a headless Service beside one for metrics": {
 			shape{services: []string{headless, "ports: [{name: metrics, port: 9090}]"}}, "service/a",
@@ -179,11 +182,31 @@ func TestWhichServicesRefuseTheModeForRunningPods(t *testing.T) {
 	}
 }
 
+func manyPorts(count int) string {
+	var ports []string
+	for n := range count {
+		ports = append(ports, fmt.Sprintf("{name: p%d, port: %[1]d}", 21000+n))
+	}
+	return "ports: [" + strings.Join(ports, ", ") + "]"
+}
+
+// Helm writes the Service first, so a refusal would leave it without an endpoint.
+func TestOnlyANewModeOrStandbyBringsAService(t *testing.T) {
+	renamed := shape{ports: "{name: web, containerPort: 8080}", services: []string{"ports: [{port: 80, targetPort: web}]"}}
+	stored := shape{}.workload(t, "mode: worker")
+	expectParts(t, renamed.refusals(t, stored, renamed.workload(t, "mode: worker")), "")
+
+	gated := shape{}.workload(t, "mode: worker", "readiness: active")
+	expectParts(t, renamed.refusals(t, gated, renamed.workload(t, "mode: worker")), "service/a")
+	renamed.spec = two
+	expectParts(t, renamed.refusals(t, stored, renamed.workload(t, "mode: worker")), "service/a")
+}
+
 func TestARefusalFirstOffersWhatKeepsTheClients(t *testing.T) {
 	const (
 		server   = "unless only Prometheus connects, set podlease.io/mode: server"
 		gating   = `use readiness gating: the mode "worker" with podlease.io/readiness: active`
-		selector = "its selector needs podlease.io/role: active"
+		selector = "add podlease.io/role: active to its selector"
 		empties  = selector + ", which empties the Service until a Pod with podlease is active"
 		oneFirst = empties + ", so first add the mode to one replica without a standby"
 	)
@@ -191,48 +214,48 @@ func TestARefusalFirstOffersWhatKeepsTheClients(t *testing.T) {
 		shape
 		running bool
 		want    []string
-		// cure has the annotations of the first remedy.
-		cure []string
 	}{
-		"a server": {shape{services: []string{tcp}}, false, []string{server, selector}, []string{"mode: server"}},
+		"a server": {shape{services: []string{tcp}}, false, []string{server, selector}},
 		"a server without a declared port": {
 			shape{ports: " ", services: []string{tcp}}, false,
-			[]string{server + ` and podlease.io/forward: "tcp-8080"`, selector}, []string{"mode: server", "forward: tcp-8080"},
+			[]string{server + ` and podlease.io/forward: "tcp-8080"`, selector},
 		},
 		"a gateway for pushed metrics": {
 			shape{ports: "{name: metrics, containerPort: 9091}", services: []string{"ports: [{name: http, port: 9091}]"}}, false,
-			[]string{server + ` and podlease.io/forward: "metrics"`, selector}, []string{"mode: server", "forward: metrics"},
+			[]string{server + ` and podlease.io/forward: "metrics"`, selector},
 		},
 		"a proxy": {
 			shape{beside: login, services: []string{toLogin}}, false,
 			[]string{server + ` and podlease.io/forward: "http,login"`, selector},
-			[]string{"mode: server", "forward: 'http,login'"},
 		},
 		"UDP": {
-			shape{services: []string{udp}}, false, []string{gating, selector}, []string{"mode: worker", "readiness: active"},
+			shape{services: []string{udp}}, false, []string{gating, selector},
 		},
 		"UDP with three replicas": {
 			shape{spec: "replicas: 3", services: []string{udp}}, false,
-			[]string{gating + ", and maxUnavailable: 2", selector}, nil,
+			[]string{gating + ", and maxUnavailable: 2", selector},
 		},
 		"clients whose addresses another Service keeps": {
 			shape{services: []string{tcp, byRole + "externalTrafficPolicy: Local, " + tcp}}, false,
-			[]string{gating, selector}, nil,
+			[]string{gating, selector},
 		},
-		"UDP in a StatefulSet": {shape{kind: "StatefulSet", services: []string{udp}}, false, []string{selector}, nil},
+		"more ports than a forwarder has": {
+			shape{services: []string{manyPorts(17)}}, false, []string{gating, selector},
+		},
+		"UDP in a StatefulSet": {shape{kind: "StatefulSet", services: []string{udp}}, false, []string{selector}},
 		"UDP in a Service that lists unready Pods": {
-			shape{services: []string{"publishNotReadyAddresses: true, " + udp}}, false, []string{selector}, nil,
+			shape{services: []string{"publishNotReadyAddresses: true, " + udp}}, false, []string{selector},
 		},
 
 		"running servers": {
-			shape{spec: two, services: []string{tcp}}, true, []string{server, oneFirst}, []string{"mode: server"},
+			shape{spec: two, services: []string{tcp}}, true, []string{server, oneFirst},
 		},
 		"a running collector": {
 			shape{services: []string{udp}}, true,
-			[]string{gating + ", and for this apply the strategy Recreate, which stops all Pods first", empties}, nil,
+			[]string{gating + ", and for this apply the strategy Recreate, which stops all Pods first", empties},
 		},
 		"a running StatefulSet with UDP": {
-			shape{kind: "StatefulSet", spec: two, services: []string{udp}}, true, []string{oneFirst}, nil,
+			shape{kind: "StatefulSet", spec: two, services: []string{udp}}, true, []string{oneFirst},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -241,11 +264,8 @@ func TestARefusalFirstOffersWhatKeepsTheClients(t *testing.T) {
 				stored = tc.workload(t)
 			}
 			got := tc.refusals(t, stored, tc.workload(t, "mode: worker"))
-			if want := strings.Join(tc.want, "; or "); len(got) != 1 || got[0].Remedy != want {
+			if want := strings.Join(tc.want, "; or "); len(got) != 1 || got[0].Remedy() != want {
 				t.Errorf("refusals %q, want one with the remedy %q", got, want)
-			}
-			if tc.cure != nil {
-				expectParts(t, tc.refusals(t, stored, tc.workload(t, tc.cure...)), "")
 			}
 		})
 	}
@@ -254,7 +274,7 @@ func TestARefusalFirstOffersWhatKeepsTheClients(t *testing.T) {
 func TestTheForwarderForARunningWorkerNamesTheCostOfItsRollout(t *testing.T) {
 	one, more := shape{services: []string{tcp}}, shape{spec: two}
 	got := one.refusals(t, one.workload(t, "mode: worker"), more.workload(t, "mode: worker"))
-	if len(got) != 1 || !strings.Contains(got[0].Remedy, "clients fail in that rollout") {
+	if len(got) != 1 || !strings.Contains(got[0].Remedy(), "clients fail in that rollout") {
 		t.Errorf("refusals %q, want a warning, because no new forwarder reaches the old active Pod", got)
 	}
 }
@@ -266,7 +286,7 @@ func TestGatingForRunningPodsIsNotSentToAnotherRefusal(t *testing.T) {
 	} {
 		s := shape{services: []string{service}}
 		got := s.refusals(t, s.workload(t), s.workload(t, "mode: worker", "readiness: active"))
-		if len(got) != 1 || !regexp.MustCompile(want).MatchString(got[0].Remedy) {
+		if len(got) != 1 || !regexp.MustCompile(want).MatchString(got[0].Remedy()) {
 			t.Errorf("beside {%s}: refusals %q, want one with the remedy %q", service, got, want)
 		}
 	}

@@ -1,8 +1,12 @@
 package injection_test
 
 import (
+	"fmt"
 	"net/url"
+	"os"
+	"os/exec"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -121,4 +125,42 @@ func TestThePodIsNotReadyDuringPostStart(t *testing.T) {
 			t.Errorf("%s: the sidecar does not wait for the hook: %v", want, c.Env)
 		}
 	}
+}
+
+// The kernel is the judge: podlease refuses exactly the hooks with which no program starts.
+func TestAHookIsRefusedOnlyIfItsVariableIsTooLong(t *testing.T) {
+	if runtime.GOOS != "linux" || os.Getpagesize() != 4096 {
+		t.Skip("the limit is that of Linux with pages of 4 KiB")
+	}
+	const name = "PODLEASE_POST_START_HOOK"
+	withScript := func(script string) *corev1.Pod { return withHooks(pod("mode", "server"), runs(script), nil) }
+	starts := func(value string) bool {
+		cmd := exec.CommandContext(t.Context(), "true")
+		cmd.Env = []string{name + "=" + value}
+		return cmd.Run() == nil
+	}
+
+	longest := strings.Repeat("a", 128<<10-len(name)-2)
+	value := env(&inject(t, withScript(longest)).Pod.Spec.Containers[0], name)
+	if !starts(value) || starts(value+"a") {
+		t.Fatalf("a value of %d bytes is not the longest with which a program starts", len(value))
+	}
+	refused(t, withScript(longest+"a"), "lifecycle.postStart", "128 KiB", "move the script into a file")
+	refused(t, withScript(strings.Repeat("$", 50<<10)), "after its encoding")
+}
+
+func TestStartupProbesThatRepeatAVariableAreRefused(t *testing.T) {
+	withProbes := func(containers, repeats int) *corev1.Pod {
+		p := pod("mode", "worker", "app-container", "app")
+		for n := range containers {
+			p.Spec.Containers = append(p.Spec.Containers, corev1.Container{
+				Name: fmt.Sprint("c", n), Env: []corev1.EnvVar{{Name: "A", Value: strings.Repeat("a", 1000)}},
+				StartupProbe: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: runs(strings.Repeat("$(A)", repeats)).Exec}},
+			})
+		}
+		return p
+	}
+	inject(t, withProbes(4, 130))
+	refused(t, withProbes(1, 132), "containers[c0].startupProbe", "128 KiB")
+	refused(t, withProbes(5, 130), "containers[c4].startupProbe", "512 KiB")
 }

@@ -92,7 +92,7 @@ func TestFindingsNameWhatTheMeshNeedsForTheForwarder(t *testing.T) {
 		}, nil, []string{policies, "add 2000 to traffic.kuma.io/exclude-inbound-ports", headless}, false},
 	} {
 		got := injection.MeshFindings(inject(t, c.mesh.addTo(t, mysql())).Pod, c.services...)
-		begins := func(f podplan.Finding, remedy string) bool { return strings.HasPrefix(f.Remedy, remedy) }
+		begins := func(f podplan.Finding, remedy string) bool { return strings.HasPrefix(f.Remedy(), remedy) }
 		if !slices.EqualFunc(got, c.remedies, begins) {
 			t.Errorf("%s: findings %q, want the remedies %q", name, got, c.remedies)
 		}

@@ -77,7 +77,8 @@ func (p *planner) answersItself(l link) bool {
 // forwarded returns the links that must lead to the forwarder.
 func (p *planner) forwarded() []link {
 	return slices.DeleteFunc(slices.Clone(p.clients), func(l link) bool {
-		return l.Headless && !shared(l) || !podplan.IsTCP(l.Protocol) || l.AtForwarder || p.answersItself(l)
+		bypassesForwarder := l.Headless && !shared(l)
+		return bypassesForwarder || !podplan.IsTCP(l.Protocol) || l.AtForwarder || p.answersItself(l)
 	})
 }
 

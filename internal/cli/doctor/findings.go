@@ -46,7 +46,7 @@ func (e *examination) findings(ctx context.Context) (success string, err error) 
 		}
 		facts.RoleLabel, facts.Services = c.RoleLabel(), services[c.Namespace]
 		for _, f := range advice.CheckPod(c.Pod, facts) {
-			if !slices.Contains(reported[c.Namespace], f) {
+			if !slices.ContainsFunc(reported[c.Namespace], f.Equal) {
 				e.addFinding("Pod "+c.ID(), f, false)
 			}
 		}
@@ -84,7 +84,7 @@ func (e *examination) addFinding(subject string, f advice.Finding, confirmedSusp
 		verdict = diagnosis.Warning
 	}
 	e.add(diagnosis.Check{
-		Name: string(f.Kind), Verdict: verdict, Found: subject + ": " + f.Problem, Advice: f.Remedy,
+		Name: string(f.Kind), Verdict: verdict, Found: subject + ": " + f.Problem, Advice: f.Remedy(),
 		Docs: problem(f.Section).docs(),
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podsettings"
 )
 
 // network has the NetworkPolicies and the labels of a namespace.
@@ -32,6 +33,10 @@ func (e *examination) peerPorts(ctx context.Context) (success string, err error)
 	namespaces := sets.New[string]()
 	for _, c := range e.members {
 		alike := func(o cluster.Candidate) bool { return o.Namespace == c.Namespace && labels.Equals(o.Labels, c.Labels) }
+		notEnforced := slices.Contains(podsettings.Accepted(c.Annotations), advice.PoliciesPart)
+		if notEnforced {
+			continue
+		}
 		if c.Status.PodIP == "" || slices.ContainsFunc(byLock[c.Lock], alike) || !podplan.OutlineOf(c.Pod).Forwards() {
 			continue
 		}
@@ -88,16 +93,16 @@ func closedPeerPort(networks map[string]network, pods []cluster.Candidate) strin
 
 	for _, from := range pods {
 		for _, port := range networks[from.Namespace].NeededPorts(podplan.OutlineOf(from.Pod)) {
-			if !port.Peer {
-				continue
-			}
 			for _, to := range pods {
-				standby := as(from, annotations.RoleStandby)
-				active := as(to, annotations.RoleActive)
+				both := networks[from.Namespace].Cluster
+				if to.Namespace != from.Namespace {
+					both.Policies = slices.Concat(both.Policies, networks[to.Namespace].Policies)
+				}
+				gaps := both.PeerGaps(port, as(from, annotations.RoleStandby), as(to, annotations.RoleActive))
 				switch {
-				case !networks[from.Namespace].Allows(standby, networkingv1.PolicyTypeEgress, active, port.Number):
+				case slices.ContainsFunc(gaps, func(g advice.Gap) bool { return g.Direction == networkingv1.PolicyTypeEgress }):
 					return fmt.Sprintf("egress from %s to port %d of the active Pod", from.ID(), port.Number)
-				case !networks[to.Namespace].Allows(active, networkingv1.PolicyTypeIngress, standby, port.Number):
+				case len(gaps) > 0:
 					return fmt.Sprintf("ingress from standbys to port %d of %s", port.Number, to.ID())
 				}
 			}

@@ -11,7 +11,7 @@ import (
 // ask only once a day, or read its role from the Pod's label.
 func (e *examination) unobeyed(ctx context.Context) (success string, err error) {
 	for _, f := range e.Unobeyed(ctx, e.members) {
-		e.report(leaseNotObeyed, diagnosis.Fit, f.Remedy, "%s", f.Problem)
+		e.report(leaseNotObeyed, diagnosis.Fit, f.Remedy(), "%s", f.Problem)
 	}
 	return "", nil
 }

@@ -19,7 +19,7 @@ import (
 const (
 	requestTimeout  = 5 * time.Second
 	transferTimeout = time.Second
-	// smallReply is larger than the reply to any real Pod whose review is small.
+	// smallReply is larger than the reply to any Pod whose review is small, unless that has long scripts.
 	smallReply = 128 << 10 // bytes
 
 	smallReview = 64 << 10 // bytes
@@ -99,8 +99,14 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			free() // a client that reads slowly must not delay others
 		case places == own.small:
 			free()
-			http.Error(w, "the reply to the admission review is too large", http.StatusRequestEntityTooLarge)
-			return
+			select { // it does not wait, because its reply would stay in memory without a place
+			case own.large <- struct{}{}:
+				defer func() { <-own.large }()
+				connlimit.Widen(ctx, w)
+			default:
+				http.Error(w, errBusy.Error(), http.StatusServiceUnavailable)
+				return
+			}
 		}
 		answer.send(l.transfer)
 	}

@@ -203,13 +203,26 @@ func TestSlowReviewsDoNotBreakTheConnection(t *testing.T) {
 	}
 }
 
-func TestHugeRepliesToSmallReviewsAreRefused(t *testing.T) {
-	handler := Limited(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write(make([]byte, smallReply+1))
-	}))
-	if status := post(t, handler, strings.NewReader(`{}`)); status != http.StatusRequestEntityTooLarge {
-		t.Errorf("status %d, want 413", status)
-	}
+// The encoding of a hook can make the reply much larger than its review.
+func TestOneLargeReplyToASmallReviewWaitsForItsClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler := Limited(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write(make([]byte, smallReply+1))
+		}))
+		leave := make(chan struct{})
+		go handler.ServeHTTP(slowReader{httptest.NewRecorder(), leave},
+			httptest.NewRequestWithContext(t.Context(), http.MethodPost, InjectPath, strings.NewReader(`{}`)))
+		synctest.Wait()
+		if status := post(t, handler, strings.NewReader(`{}`)); status != http.StatusServiceUnavailable {
+			t.Errorf("beside an unread reply: status %d, want 503", status)
+		}
+
+		close(leave)
+		synctest.Wait()
+		if status := post(t, handler, strings.NewReader(`{}`)); status != http.StatusOK {
+			t.Errorf("alone: status %d, want 200", status)
+		}
+	})
 }
 
 func FuzzInspect(f *testing.F) {

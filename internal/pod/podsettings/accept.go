@@ -16,8 +16,8 @@ const (
 	// PreStopEachTerm is the name of the part. It lets podlease run the hook before each planned end, and
 	// says that the app can start again in the same Pod afterwards.
 	PreStopEachTerm = "hook/preStop-each-term"
-	// preStopByKubelet accepts the part too, but leaves the hook to the kubelet.
-	preStopByKubelet = "hook/preStop"
+	// PreStopByKubelet accepts the part too, but leaves the hook to the kubelet.
+	PreStopByKubelet = "hook/preStop"
 )
 
 var partName = regexp.MustCompile(`^(address|container|device|hook|hostPort|service|volume)/[\w./-]+$`)
@@ -39,7 +39,7 @@ func Accepted(given map[string]string) []string { return partNames(given[annotat
 
 // Accepts reports whether one of the names accepts a part.
 func Accepts(names []string, part string) bool {
-	return slices.Contains(names, part) || part == PreStopEachTerm && slices.Contains(names, preStopByKubelet)
+	return slices.Contains(names, part) || part == PreStopEachTerm && slices.Contains(names, PreStopByKubelet)
 }
 
 func partNames(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }

@@ -126,7 +126,7 @@ var _ = It("The mode for running Pods is refused for a part, but not for a Servi
 	s := among(ctx, front("", ""), plain)
 	Expect(s.put(worker("StatefulSet"))).To(refusalOf("service/front", "Service front sends"))
 	Expect(s.put(plain.keys("mode: worker"))).To(Succeed())
-	Expect(s.warnings.String()).To(ContainSubstring("its selector needs podlease.io/role: active"))
+	Expect(s.warnings.String()).To(ContainSubstring("add podlease.io/role: active to its selector"))
 	Expect(s.put(roleFront)).To(Succeed())
 	Expect(s.put(worker("StatefulSet"))).To(Succeed())
 })
@@ -177,7 +177,7 @@ func (s singleton) follow(code string, applied draft) {
 var _ = DescribeTable("The manual's steps work for stored parts that are not accepted",
 	func(ctx SpecContext, workload draft) {
 		workload = withVolume(workload, "emptyDir: {}").pod(migrates)
-		s := among(ctx, front("", ""), roleFront.meta("name: orders"), workload.meta(restored))
+		s := among(ctx, front("", ""), roleFront.meta("name: orders"), onlyTheApp, workload.meta(restored))
 		Expect(s.put(workload)).To(Succeed())
 		strategy := s.run("kubectl", "get", "deployment/orders", "--output=jsonpath={.spec.strategy}")
 		follow := func(page, heading string, blocks ...int) {
@@ -205,4 +205,5 @@ var _ = DescribeTable("The manual's steps work for stored parts that are not acc
 	Entry("with two replicas", worker("Deployment")),
 	Entry("with standbys", worker("Deployment").spec("replicas: 1").keys("standbys: '1'")),
 	Entry("with readiness gating", gated(worker("Deployment"))),
+	Entry("with a server whose peer port is closed", httpServer),
 )

@@ -13,6 +13,7 @@ import (
 	"github.com/fluxcd/pkg/ssa"
 	"github.com/fluxcd/pkg/ssa/utils"
 	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/testkit/child"
@@ -44,6 +45,28 @@ metadata: {namespace: default, name: %s}
 spec: {selector: {app: %[1]s, %s}, ports: [{port: 8080, protocol: %s}]}
 `
 
+// monitored is a new namespace, whose policy admits only monitoring.
+const monitored = `---
+{apiVersion: v1, kind: Namespace, metadata: {name: shop}}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {namespace: shop, name: monitoring}
+spec: {podSelector: {}, ingress: [{from: [{namespaceSelector: {matchLabels: {team: monitoring}}}]}]}
+`
+
+// serversPolicy opens the app's port, and the forwarder's two.
+const serversPolicy = `---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {namespace: shop, name: web}
+spec:
+  podSelector: {matchLabels: {app: web}}
+  ingress:
+  - ports: [{port: 8080}, {port: tcp-8080}]
+  - {from: [{podSelector: {matchLabels: {app: web}}}], ports: [{port: 29000, endPort: 29999}]}
+`
+
 const (
 	worker = "podlease.io/mode: worker"
 	active = "podlease.io/role: active"
@@ -56,10 +79,11 @@ func commit(name, protocol string, replicas int, annotations, selector string) s
 
 func TestFluxAppliesOnlyARightCommit(t *testing.T) {
 	objects := install(t)
-	flux := ssa.NewResourceManager(objects, nil, ssa.Owner{Field: "kustomize-controller", Group: "toolkit.fluxcd.io"})
+	flux := ssa.NewResourceManager(objects, nil, ssa.Owner{Field: "kustomize-controller", Group: "kustomize.toolkit.fluxcd.io"})
 	apply := func(commit string) error {
 		parsed, err := utils.ReadObjects(strings.NewReader(commit))
 		if err == nil {
+			flux.SetOwnerLabels(parsed, "apps", "flux-system")
 			_, err = flux.ApplyAllStaged(t.Context(), parsed, ssa.DefaultApplyOptions())
 		}
 		return err
@@ -86,6 +110,18 @@ func TestFluxAppliesOnlyARightCommit(t *testing.T) {
 		g := NewWithT(t)
 		g.Expect(apply(commit("collector", "UDP", 2, worker, active))).To(Succeed())
 		g.Expect(replicas("collector")).To(BeEquivalentTo(2))
+	})
+	t.Run("a commit creates a server and its policy in a namespace that admits only monitoring", func(t *testing.T) {
+		g := NewWithT(t)
+		g.Expect(apply(monitored)).To(Succeed())
+		server := strings.ReplaceAll(commit("web", "TCP", 2, "podlease.io/mode: server", ""), "default", "shop")
+
+		withoutFlux, err := utils.ReadObjects(strings.NewReader(server))
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(objects.Create(t.Context(), withoutFlux[0])).To(MatchError(ContainSubstring("no NetworkPolicy")))
+
+		g.Expect(apply(monitored + server + serversPolicy)).To(Succeed())
+		g.Expect(objects.Create(t.Context(), withoutFlux[0])).To(MatchError(apierrors.IsAlreadyExists, "passes the webhook"))
 	})
 	t.Run("a commit that forgets the Service adds no standby", func(t *testing.T) {
 		g := NewWithT(t)
