@@ -45,7 +45,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [fuzz, sim-long, test-repeat, vulncheck]
+        target: [fuzz, sim-long, admission-long, test-repeat, vulncheck]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     permissions:

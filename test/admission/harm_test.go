@@ -1,0 +1,94 @@
+package admission_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+func refusesPolicy(v verdict) bool { return strings.Contains(v.refusal, "service/networking.k8s.io") }
+
+// The webhook refuses a new workload that cuts a client off.
+func TestHarmHasAName(t *testing.T) {
+	t.Parallel()
+	search{cases: 500, exceptions: slices.Concat(guesses, onlyWarned), needs: []string{"harmful"}}.run(t, func(t *trial) {
+		s := generate(t).withMode(t)
+		w := s.build()
+		harms := w.harmsSince(s.withoutMode(), true)
+		if len(harms) == 0 {
+			return
+		}
+		t.meet("harmful")
+		if v, h := w.create(), harms[0]; v.refusal == "" {
+			t.fail("accepted, although "+string(h.why), "the %s clients of Service %s\n%s", h.purpose, h.service, v.warnings)
+		}
+	})
+}
+
+// A refusal for a policy needs a port that the forwarder lacks.
+func TestAPolicyRefusesOnlyWhatTheModeMakesWorse(t *testing.T) {
+	t.Parallel()
+	search{cases: 200, needs: []string{"refused"}}.run(t, func(t *trial) {
+		s := generate(t).withMode(t)
+		w := s.build()
+		v := w.create()
+		if !refusesPolicy(v) {
+			return
+		}
+		t.meet("refused")
+
+		standby, active := w.pod("standby"), w.pod("active")
+		peersClosed := slices.ContainsFunc(standby.routes, func(r route) bool { return !w.connectsPeers(standby, active, r) })
+		before := s.withoutMode()
+		newlyClosed := false
+		for u, why := range w.failures(true) {
+			newlyClosed = newlyClosed || (why == portClosed && before[u] == "")
+		}
+		admitsNobody := s.policy == "" && s.namespacePolicy == "deny-all"
+		if admitsNobody || !(peersClosed || newlyClosed) {
+			t.fail("the refusal is needless", "%s", v.refusal)
+		}
+	})
+}
+
+// longestWord is the kernel's limit for one argument or variable, without its final zero.
+const longestWord = 128<<10 - 1
+
+// withScript gives the app a long script in a hook or in a startup probe.
+func (w world) withScript(t *trial) world {
+	line := t.pick("line", "true;", "/bin/$A;", "λλλλ;")
+	size := number(t.pick("kibibytes", "1", "40", "60", "90", "127")) << 10
+	script := &corev1.ExecAction{Command: []string{"sh", "-c", strings.Repeat(line, int(size)/len(line))}}
+	app := &w.template.Spec.Containers[0]
+	if t.pick("scriptIn", "hook", "hook", "startupProbe") == "hook" {
+		app.Lifecycle = &corev1.Lifecycle{PostStart: &corev1.LifecycleHandler{Exec: script}}
+	} else {
+		app.StartupProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: script}}
+	}
+	return w
+}
+
+// The kernel starts the Pod of an accepted workload.
+func TestAnAcceptedScriptStarts(t *testing.T) {
+	t.Parallel()
+	search{cases: 20, needs: []string{"accepted"}}.run(t, func(t *trial) {
+		w := plainWorker().build().withScript(t)
+		if w.create().refusal != "" {
+			return
+		}
+		t.meet("accepted")
+		for _, e := range w.inject().Pod.Spec.Containers[0].Env {
+			if length := len(e.Name + "=" + e.Value); length > longestWord {
+				t.fail("the kernel refuses a variable", "%s has %d bytes", e.Name, length)
+			}
+		}
+	})
+}
+
+// plainWorker is the set-up with the fewest choices that the webhook accepts.
+func plainWorker() setup {
+	t := &trial{given: parseChoices("selector=role"), drawn: choices{}}
+	return generate(t).withMode(t)
+}
