@@ -45,25 +45,37 @@ func (p *planner) chooseReach() {
 	}
 }
 
-// chooseForwards lists the ports only if the Services show that the mode's own choice is wrong.
+// chooseForwards lists the ports if the Services show that the mode's own choice is wrong, or if a step would
+// change that choice. The mode takes ports without a name only if no port has one.
 func (p *planner) chooseForwards() {
 	names := slices.DeleteFunc(podplan.ClientPorts(p.today.App), func(name string) bool {
 		hasName := func(l link) bool { return l.Forward() == name }
 		isScraped := func(l link) bool { return hasName(l) && l.Metrics }
 		return slices.ContainsFunc(p.today.Links(p.cluster), isScraped) && !slices.ContainsFunc(p.clients, hasName)
 	})
-	app := cmp.Or(p.today.App, &corev1.Container{}).DeepCopy()
 	for _, l := range p.forwarded() {
 		if !slices.Contains(names, l.Forward()) {
 			names = append(names, l.Forward())
 		}
-		if l.Target.Name == "" && !shared(l) && l.ToApp && p.Helm == nil { // a step names the port
+	}
+
+	afterSteps := p.modesPorts(p.linksToName())
+	afterOptional := p.modesPorts(numbered(p.forwarded()))
+	modeSuffices := slices.Equal(names, afterSteps) && slices.Equal(names, afterOptional)
+	if !modeSuffices && len(names) > 0 && !p.today.Forwards() {
+		p.set(annotations.Forward, strings.Join(names, ","))
+	}
+}
+
+// modesPorts returns the ports that the mode server forwards after a step has named those of the links.
+func (p *planner) modesPorts(named []link) []string {
+	app := cmp.Or(p.today.App, &corev1.Container{}).DeepCopy()
+	for _, l := range named {
+		if l.Target.Name == "" && l.ToApp && p.Helm == nil { // a chart's ports get no names
 			app.Ports = append(app.Ports, corev1.ContainerPort{Name: l.Forward(), ContainerPort: l.Target.ContainerPort})
 		}
 	}
-	if !slices.Equal(names, slices.Compact(podplan.ClientPorts(app))) && len(names) > 0 && !p.today.Forwards() {
-		p.set(annotations.Forward, strings.Join(names, ","))
-	}
+	return slices.Compact(podplan.ClientPorts(app))
 }
 
 // answersItself reports whether a link of a chart leads to another container, such as a user
