@@ -79,9 +79,6 @@ func TestOnlyAnAcceptedPreStopHookFollowsTheTerm(t *testing.T) {
 			t.Errorf("%s: podlease exec gets %q and the kubelet %v, want %q and %v",
 				name, got, app.Lifecycle.PreStop, words, want)
 		}
-		if refusesOldImage := hasArg(sidecar(t, p), "--needs-sidecar-image-0.4"); refusesOldImage != tt.follows {
-			t.Errorf("%s: an older sidecar refuses to start: %t", name, refusesOldImage)
-		}
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
+	"github.com/podlease/podlease/internal/pod/probe"
+	"github.com/podlease/podlease/internal/pod/variables"
 	"github.com/podlease/podlease/internal/testkit/stored"
 )
 
@@ -23,6 +25,29 @@ func TestAStoredPodIsInjectedAgain(t *testing.T) {
 		command := strings.Join(got.Spec.Containers[0].Command, " ")
 		if strings.Count(command, podview.ToolPath+" exec") != 1 || !strings.HasSuffix(command, " -- sleep 3600") {
 			t.Errorf("%s: the command is %q, want the user's under one podlease exec", file, command)
+		}
+	}
+}
+
+// Only the variables of such a Pod still have the app's hooks and probes.
+func TestAStoredPodKeepsItsEncodedHooksAndProbes(t *testing.T) {
+	restored := stored.Object[corev1.Pod](t, "a575cef7/pod.yaml")
+	for name, p := range map[string]*corev1.Pod{"stored": restored, "injected again": inject(t, restored).Pod} {
+		app := p.Spec.Containers[0].DeepCopy()
+		for variable, want := range map[string][]string{
+			variables.PostStartHook:  {"sh", "-c", `echo "50% + $HOME" >/tmp/λ`},
+			variables.PreStopHook:    {podview.ToolPath, "exec", "hook", "http://127.0.0.1:8080/save"},
+			variables.StartupCommand: {"test", "-e", "/tmp/ready file"},
+		} {
+			if got := strings.Split(variables.Decode(env(app, variable)), probe.WordSeparator); !slices.Equal(got, want) {
+				t.Errorf("%s: %s has %q, want %q", name, variable, got, want)
+			}
+		}
+
+		podview.RestoreProbes(app)
+		address, headers := podview.TargetOf(app, app.LivenessProbe.ProbeHandler)
+		if address != "http://127.0.0.1:8080/live?full=1" || !slices.Equal(headers, []string{"X-Check: a b"}) {
+			t.Errorf("%s: the liveness probe asks %s with %q, want the user's path and header", name, address, headers)
 		}
 	}
 }
