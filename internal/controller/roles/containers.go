@@ -1,7 +1,6 @@
 package roles
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +25,9 @@ type appState struct {
 	// verdictAfter is how long the kubelet needs to report a command that never passes its
 	// readiness probe. It is zero without that probe.
 	verdictAfter time.Duration
+	// killedAfter is how long the kubelet needs at least to stop a command that never passes its
+	// liveness probe. It is zero without that probe.
+	killedAfter time.Duration
 }
 
 func appOf(pod *corev1.Pod) (a appState) {
@@ -36,6 +38,10 @@ func appOf(pod *corev1.Pod) (a appState) {
 		if c.ReadinessProbe != nil {
 			a.verdictAfter = podview.ReadinessOf(c).Lag() + timing.StatusDelay
 		}
+		if c.LivenessProbe != nil {
+			liveness := podview.SpecOf(c, c.LivenessProbe)
+			a.killedAfter = max(time.Duration(liveness.StartupSeconds)*time.Second+liveness.FailFor(), time.Second)
+		}
 	}
 
 	for _, s := range pod.Status.ContainerStatuses {
@@ -43,7 +49,7 @@ func appOf(pod *corev1.Pod) (a appState) {
 			continue
 		}
 		a.ready = s.Ready
-		a.ended = lastEnd(s)
+		a.ended = podview.LastEnd(s)
 		switch sidecar := podview.SidecarStatus(pod).State.Running; {
 		case s.State.Running != nil:
 			a.running = s.State.Running.StartedAt.Time
@@ -54,10 +60,6 @@ func appOf(pod *corev1.Pod) (a appState) {
 		}
 	}
 	return a
-}
-
-func lastEnd(s corev1.ContainerStatus) *corev1.ContainerStateTerminated {
-	return cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
 }
 
 // finished reports whether the command has done its work.
@@ -84,7 +86,7 @@ func (c candidate) startedAt() time.Time {
 // mayNeedApp reports whether only other containers keep a standby from taking over, and whether
 // these have run. Only a trial shows whether they work beside the app.
 func (c candidate) mayNeedApp() bool {
-	inFirstStart := func(s corev1.ContainerStatus) bool { return !s.Ready && lastEnd(s) == nil }
+	inFirstStart := func(s corev1.ContainerStatus) bool { return !s.Ready && podview.LastEnd(s) == nil }
 	return c.contends() && c.app.ready && !slices.ContainsFunc(c.Status.ContainerStatuses, inFirstStart)
 }
 
@@ -101,10 +103,10 @@ func lastEarlyExit(pod *corev1.Pod) (at string) {
 	watched := strings.Split(injected.Verdicts.Always, ",")
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		other := s.Name != injected.App && slices.Contains(watched, s.Name)
-		end := lastEnd(s)
+		end := podview.LastEnd(s)
 		exitedEarly := end != nil && end.FinishedAt.Sub(end.StartedAt.Time) <= earlyExit
 		if other && exitedEarly {
-			at = max(at, endTime(end))
+			at = max(at, podview.EndTime(end))
 		}
 	}
 	return at

@@ -27,6 +27,12 @@ type change struct {
 	events              []podEvent // to record when the patch has succeeded
 }
 
+// wholeCondition also writes an empty message. Otherwise the merge would keep the last one.
+type wholeCondition struct {
+	*corev1.PodCondition
+	Message string `json:"message"`
+}
+
 // podEvent is a Kubernetes Event about a Pod.
 type podEvent struct{ kind, reason, action, text string }
 
@@ -51,7 +57,7 @@ func patchPod(ctx context.Context, c client.Client, pod *corev1.Pod, ch change) 
 	}
 	patch := map[string]any{"metadata": meta}
 	if ch.condition != nil { // conditions are merged by type
-		patch["status"] = map[string]any{"conditions": []any{ch.condition}}
+		patch["status"] = map[string]any{"conditions": []any{wholeCondition{ch.condition, ch.condition.Message}}}
 	}
 	raw, err := json.Marshal(patch)
 	if err != nil {

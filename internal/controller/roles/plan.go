@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/lease/timing"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // worksAfter is how long a container must run before it counts as working.
@@ -33,11 +34,11 @@ type facts struct {
 type plan struct {
 	ranks       ranks
 	conditions  map[types.UID]corev1.PodCondition
-	failures    map[types.UID]string      // how the Pod itself has failed its trial, and what follows
-	trials      map[types.UID]trialRecord // the records that change
-	interrupted map[types.UID]string      // the event about a new interruption
-	relieve     map[types.UID]string      // the name of the holder that a standby relieves
-	move        *move                     // nil if no Pod must step down
+	failures    map[types.UID]string        // how the Pod itself has failed its trial, and what follows
+	trials      map[types.UID]podview.Trial // the records that change
+	interrupted map[types.UID]string        // the event about a new interruption
+	relieve     map[types.UID]string        // the name of the holder that a standby relieves
+	move        *move                       // nil if no Pod must step down
 	// floor is a priority below which all lowered Pods must rank. It is 0, or the lowest priority if the Pod that
 	// must become active has had a failed start. Its sidecar then contends last, so an old standby would win.
 	floor int
@@ -65,7 +66,7 @@ func makePlan(f facts) plan {
 	p.conditions = map[types.UID]corev1.PodCondition{}
 	p.failures = map[types.UID]string{}
 	p.interrupted = map[types.UID]string{}
-	p.trials = map[types.UID]trialRecord{}
+	p.trials = map[types.UID]podview.Trial{}
 	p.relieve = map[types.UID]string{}
 	p.sightings = sightings{}
 

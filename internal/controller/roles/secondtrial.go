@@ -2,15 +2,13 @@ package roles
 
 import (
 	"slices"
-	"time"
+
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // This file gives a revision a second trial if its command has exited during its start, because a
 // database or a migration may only have been late. Each trial interrupts the old revision, so there
 // is no third one, and other failures are final.
-
-// secondTrialAfter is the time from the command's exit to the second trial.
-const secondTrialAfter = time.Minute
 
 // chosenToRepeat reports whether the revision's second trial is in this Pod.
 func (c candidate) chosenToRepeat() bool { return c.alive && !c.trial.RepeatAt.IsZero() }
@@ -52,13 +50,13 @@ func (p *planner) planSecondTrial(u update) {
 	// first, because a patch can fail, and the chosen Pod's patch uses up the second trial.
 	for _, c := range u.current {
 		if c.alive && c.UID != chosen.UID && p.failureOf(u, c).reason == commandFailed {
-			p.editTrial(c, func(r *trialRecord) { r.Excused = endTime(c.app.ended) })
+			p.editTrial(c, func(r *podview.Trial) { r.Excused = podview.EndTime(c.app.ended) })
 			return
 		}
 	}
 
-	p.editTrial(chosen, func(r *trialRecord) {
-		r.Excused = endTime(chosen.app.ended)
+	p.editTrial(chosen, func(r *podview.Trial) {
+		r.Excused = podview.EndTime(chosen.app.ended)
 		r.Repeated = u.name
 	})
 }

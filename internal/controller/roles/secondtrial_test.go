@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 func TestALateDatabaseStopsNoRollout(t *testing.T) {
@@ -78,7 +79,7 @@ func TestOnlyAnExitDuringTheStartEarnsASecondTrial(t *testing.T) {
 
 func TestTheSidecarKnowsForHowLongItsTrialCanFail(t *testing.T) {
 	c := surging(t, probeSet{readiness: true}, app{})
-	strict := func(p *modelPod) bool { return readTrial(p.Pod).CanFail }
+	strict := func(p *modelPod) bool { return podview.ReadTrial(p.Pod).CanFail }
 	c.run(time.Minute, func() bool { return c.holder != nil && !c.old(c.holder) })
 	if !strict(c.holder) || slices.ContainsFunc(c.that(c.old), strict) {
 		t.Error("want the mark on the Pod on trial, and on no old Pod")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/pauses"
+	"github.com/podlease/podlease/internal/pod/podview"
 	"github.com/podlease/podlease/internal/testkit/stored"
 )
 
@@ -87,15 +88,15 @@ func TestAStoredConflictKeepsItsPodPaused(t *testing.T) {
 }
 
 func TestAStoredTrialIsReadWhole(t *testing.T) {
-	for file, isRead := range map[string]func(trialRecord) bool{
-		"3f9b1bb/pod-trial.yaml": func(r trialRecord) bool {
-			return slices.Equal(r.Interruptions, []interruption{termEnded})
+	for file, isRead := range map[string]func(podview.Trial) bool{
+		"3f9b1bb/pod-trial.yaml": func(r podview.Trial) bool {
+			return slices.Equal(r.Interruptions, []string{string(termEnded)})
 		},
-		"1d8dc42/pod-trial.yaml":          func(r trialRecord) bool { return r.RepeatAt.After(time.Unix(0, 0)) },
-		"1d8dc42/pod-trial-repeated.yaml": func(r trialRecord) bool { return r.Repeated != "" },
+		"1d8dc42/pod-trial.yaml":          func(r podview.Trial) bool { return r.RepeatAt.After(time.Unix(0, 0)) },
+		"1d8dc42/pod-trial-repeated.yaml": func(r podview.Trial) bool { return r.Repeated != "" },
 	} {
 		pod := stored.Object[corev1.Pod](t, file)
-		if r := readTrial(cached(t, pod)[0]); !isRead(r) || r.String() != pod.Annotations[annotations.Trial] {
+		if r := podview.ReadTrial(cached(t, pod)[0]); !isRead(r) || r.String() != pod.Annotations[annotations.Trial] {
 			t.Errorf("%s: read %+v from %s", file, r, pod.Annotations[annotations.Trial])
 		}
 	}

@@ -70,7 +70,7 @@ func (p *planner) rankStrays() {
 			reason = ofOldRevision
 		}
 		p.ranks.lower(reason, c)
-		p.setWorksOfOld(update{}, c)
+		p.setConditionOfOld(update{}, c)
 	}
 }
 

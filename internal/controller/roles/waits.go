@@ -56,9 +56,9 @@ func (c *Controller) readWaits(
 	return waits, again, func() { _ = c.deciding.UnlockKey(namespace) } // it never fails
 }
 
-// addWorksOfWait keeps a Pod unready while its wait has no end in sight, so that Kubernetes keeps the old Pod
+// addConditionOfWait keeps a Pod unready while its wait has no end in sight, so that Kubernetes keeps the old Pod
 // that works. It overrides the plan, which would skip the trial, and so let the Pod become Ready.
-func (s situation) addWorksOfWait(w *write) {
+func (s situation) addConditionOfWait(w *write) {
 	pod := w.pod
 	old, decided := s.waits[pod.UID]
 	works := corev1.PodCondition{

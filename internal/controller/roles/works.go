@@ -9,38 +9,42 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // This file sets the condition podlease.io/command-works. Its status lets the Pod become Ready, and
 // so lets Kubernetes continue a rollout. Its reason and its lastProbeTime store the state of a
 // trial.
 
-// setWorksOfOld keeps an old Pod unready until it has passed a trial. Otherwise Kubernetes could keep it
+// setConditionOfOld keeps an old Pod unready until it has passed a trial. Otherwise Kubernetes could keep it
 // instead of a good one. Only a StatefulSet needs its Pods Ready to replace them.
-func (p *planner) setWorksOfOld(u update, c candidate) {
+func (p *planner) setConditionOfOld(u update, c candidate) {
 	switch {
 	case c.worksReason() == "": // it replaces another Pod of its revision
-		p.setWorks(c, true, oldRevision, time.Time{})
+		p.setCondition(c, true, oldRevision, time.Time{})
 	case c.trusted():
 	case p.proves(u, c): // it keeps the role if the newest revision fails, so clients must reach it
-		p.setWorks(c, true, commandWorks, time.Time{})
+		p.setCondition(c, true, commandWorks, time.Time{})
 	case c.worksReason() == commandNotTried && slices.ContainsFunc(u.fallbacks, c.inheritsProofOf):
-		p.setWorks(c, true, commandWorks, time.Time{})
+		p.setCondition(c, true, commandWorks, time.Time{})
 	default:
 		serves := c.active && c.works.Status == corev1.ConditionTrue
 		open := serves || strings.HasPrefix(c.workload, "StatefulSet/")
-		p.setWorks(c, open, c.worksReason(), p.passingSince(c))
+		p.setCondition(c, open, c.worksReason(), p.passingSince(c))
 	}
 }
 
-// setWorksOfCurrent sets the condition of a Pod of the newest revision. state is that revision's state.
-func (p *planner) setWorksOfCurrent(u update, c candidate, state revisionState) {
+// setConditionOfCurrent sets the condition of a Pod of the newest revision. state is that revision's state.
+func (p *planner) setConditionOfCurrent(u update, c candidate, state revisionState) {
 	if state.proven() && len(u.fallbacks) == 0 {
-		p.setWorks(c, true, state.worksReason(), time.Time{})
+		p.setCondition(c, true, state.worksReason(), time.Time{})
 		return
 	}
 
 	p.rememberExcuse(c)
+	if !state.proven() {
+		p.rememberTerm(c)
+	}
 	since := p.passingSince(c)
 	remembered := since
 	if !c.active || c.app.running.IsZero() { // the kubelet may yet report how the command has ended
@@ -50,26 +54,28 @@ func (p *planner) setWorksOfCurrent(u update, c candidate, state revisionState) 
 	fallsBack := state == trialFailed && len(u.fallbacks) > 0
 	switch failed := p.failureOf(u, c); {
 	case state.proven():
-		p.setWorks(c, true, state.worksReason(), remembered)
+		p.setCondition(c, true, state.worksReason(), remembered)
 	case !fallsBack && p.readyEarly(u, c, since):
-		p.setWorks(c, true, commandStarted, remembered)
+		p.setCondition(c, true, commandStarted, remembered)
 	case failed.reason != "":
-		p.setWorks(c, false, failed.reason, remembered)
+		p.setCondition(c, false, failed.reason, remembered)
+		p.setCause(c, failed)
 		p.failures[c.UID] = failed.explain(u, c)
 		if u.earnsSecondTrial(c, failed) {
-			p.editTrial(c, func(r *trialRecord) { r.RepeatAt = c.app.ended.FinishedAt.Add(secondTrialAfter).UTC() })
+			due := c.app.ended.FinishedAt.Add(podview.SecondTrialAfter).UTC()
+			p.editTrial(c, func(r *podview.Trial) { r.RepeatAt = due })
 		}
 	case state == trialPending && (c.active || c.onTrial()):
-		p.setWorks(c, false, commandOnTrial, remembered)
+		p.setCondition(c, false, commandOnTrial, remembered)
 	default:
-		p.setWorks(c, false, state.worksReason(), remembered)
+		p.setCondition(c, false, state.worksReason(), remembered)
 	}
 }
 
-// resetWorkss ends an interrupted trial.
-func (p *planner) resetWorkss(u update) {
+// resetConditions ends an interrupted trial.
+func (p *planner) resetConditions(u update) {
 	for _, c := range filter(u.current, candidate.onTrial) {
-		p.setWorks(c, false, commandNotTried, time.Time{})
+		p.setCondition(c, false, commandNotTried, time.Time{})
 	}
 }
 
@@ -93,7 +99,19 @@ func (p *planner) readyEarly(u update, c candidate, passing time.Time) bool {
 	return canSpareOldPod || readyAfter == 0 || p.lastedElseRequeue(passing, readyAfter)
 }
 
-func (p *planner) setWorks(c candidate, open bool, reason worksReason, passing time.Time) {
+// setCause adds a failure's text to the condition, because podlease wait may not read events. The first
+// text stays, as in the event: after the term, the Pod no longer shows each cause.
+func (p *planner) setCause(c candidate, f failure) {
+	if want, isSet := p.conditions[c.UID]; isSet {
+		want.Message = f.text
+		if c.worksReason() == f.reason && c.works.Message != "" {
+			want.Message = c.works.Message
+		}
+		p.conditions[c.UID] = want
+	}
+}
+
+func (p *planner) setCondition(c candidate, open bool, reason worksReason, passing time.Time) {
 	want := corev1.PodCondition{
 		Type: annotations.CommandWorks, Status: corev1.ConditionFalse, Reason: string(reason),
 		LastProbeTime: metav1.NewTime(passing.Truncate(time.Second)),

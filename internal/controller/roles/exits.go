@@ -1,0 +1,49 @@
+package roles
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/podlease/podlease/internal/cmdline/exit"
+	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
+)
+
+// This file explains why a command has ended in its trial. The Pod's status has only an exit code, also
+// if the kubelet has stopped the container.
+
+// explainExit needs an end of the app container.
+func (c candidate) explainExit() string {
+	code := c.app.ended.ExitCode
+	ended := fmt.Sprintf("The command ended with code %d", code)
+	asAfterSignal := code == 0 || code > exit.Signalled
+	switch {
+	case code == exit.NotFound && c.Annotations[annotations.Command] != "":
+		return ended + ", so a program is probably missing: compare " + annotations.Command +
+			" with the image, whose entrypoint may have changed"
+	case !c.mayHaveFailedLiveness():
+		return ended
+	case asAfterSignal:
+		return fmt.Sprintf("The liveness probe has probably stopped the command, which ended with code %d before it "+
+			"was ready: check that probe's port and path, or add a startupProbe", code)
+	}
+	return ended + " before it was ready, perhaps because its liveness probe has failed"
+}
+
+// rememberTerm records when the trial began, if a liveness probe can end it. The sidecar removes its own
+// annotation before the kubelet reports the exit.
+func (p *planner) rememberTerm(c candidate) {
+	if since := c.activeSince(); c.alive && c.app.killedAfter > 0 && !since.IsZero() {
+		p.editTrial(c, func(r *podview.Trial) { r.Began = since.UTC() })
+	}
+}
+
+// mayHaveFailedLiveness reports whether the command has never passed its probes, and has run for as long as
+// its liveness probe needs to fail.
+func (c candidate) mayHaveFailedLiveness() bool {
+	end, began := c.app.ended, c.trial.Began
+	termIsKnown := !began.IsZero() && !began.Before(end.StartedAt.Time)
+	ranFor := end.FinishedAt.Sub(began) + time.Second // the API server stores whole seconds
+	neverPassed := c.works.LastProbeTime.IsZero()
+	return termIsKnown && neverPassed && ranFor >= c.app.killedAfter && end.Reason != "OOMKilled"
+}
