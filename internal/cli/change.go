@@ -26,6 +26,8 @@ type flagGroup interface {
 	check(f *settings.Flags) error
 }
 
+const waitAllowed = "a duration of at least 0s, such as 30s"
+
 // timeoutFlag is --timeout of a command that waits for the effect of its change.
 type timeoutFlag struct {
 	waitsFor string
@@ -35,7 +37,7 @@ type timeoutFlag struct {
 func (o *timeoutFlag) addFlags(f *settings.Flags) {
 	f.Duration(&o.value, 2*time.Minute, settings.Flag{
 		Name: "timeout", Usage: "how long to wait for " + o.waitsFor + "; 0s does not wait",
-		Allowed: "a duration of at least 0s, such as 30s",
+		Allowed: waitAllowed,
 	})
 }
 

@@ -68,6 +68,7 @@ var wrongCommandLines = map[string]struct {
 	},
 	"step-down, timeout": {args: []string{"step-down", "a", "--timeout=-1s"}, want: []string{"--timeout", `"-1s"`}},
 	"step-down, nothing": {args: []string{"step-down"}, want: []string{"step-down", "want one"}},
+	"wait, timeout":      {args: []string{"wait", "a", "--timeout=-1s"}, want: []string{"--timeout", `"-1s"`}},
 	"pause, two":         {args: []string{"pause", "a", "b"}, want: []string{"pause", "want one"}},
 	"exec, no command":   {args: []string{"exec", "--lock=l", "--redis=a:1"}, want: []string{`"--"`, "CMD"}},
 	"exec, no dashes": {

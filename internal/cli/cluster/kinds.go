@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -27,6 +28,17 @@ func ParseWorkload(text string) (schema.GroupVersionResource, string, bool) {
 		}
 	}
 	return schema.GroupVersionResource{}, "", false
+}
+
+// kindOf returns the kind of a workload, for requests.
+func kindOf(w advice.Workload) schema.GroupVersionResource {
+	kind, _, _ := ParseWorkload(w.Target())
+	return kind
+}
+
+// IsOf reports whether the Pod is of this workload. Workloads of different kinds can have one name.
+func (c Candidate) IsOf(w advice.Workload) bool {
+	return c.Namespace == w.Namespace && c.belongsTo(kindOf(w), w.Name)
 }
 
 // belongsTo reports whether the Pod is of this workload. It reads only the Pod, so it needs no further right.

@@ -38,6 +38,8 @@ func (c *Cluster) NewestRevisions(ctx context.Context, candidates []Candidate) (
 }
 
 // revisionOfOwner returns the newest revision of the Pod's workload, or an empty string if it cannot tell.
+// It drops the errors of the API server, because no command needs the right to read owners. The callers then
+// guess, and know that they do.
 func (c *Cluster) revisionOfOwner(ctx context.Context, pod Candidate, candidates []Candidate) string {
 	apps := appsv1.SchemeGroupVersion.WithResource
 	switch owner := podview.Owner(pod.Pod); owner.Kind {

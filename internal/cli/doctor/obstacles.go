@@ -73,7 +73,7 @@ func (e *examination) missingPods(context.Context) (success string, err error) {
 		}
 		if e.lasts(p, w.ID(), !slices.ContainsFunc(pods, holdsUpNext)) {
 			e.report(p, diagnosis.Warning, "read its events: kubectl describe --namespace "+w.Namespace+" "+w.Target(),
-				"%s", joined(fmt.Sprintf("%s %s has %d of its %d Pods", w.Kind, w.ID(), len(pods), w.WantedPods), w.Failure))
+				"%s", cluster.Joined(fmt.Sprintf("%s %s has %d of its %d Pods", w.Kind, w.ID(), len(pods), w.WantedPods), w.Failure))
 		}
 	}
 	return "", nil

@@ -56,7 +56,7 @@ func (e *examination) placement(context.Context) (success string, err error) {
 func (e *examination) reportIfUnscheduled(p *corev1.Pod) {
 	if e.lasts(redisNodeDown, p.Name, !cluster.StartsOrEnds(p)) {
 		e.report(redisNodeDown, diagnosis.Warning, "make room on a machine that accepts the Pod: it preempts no other Pod",
-			"%s", joined("Redis Pod "+p.Name+" is not scheduled", podview.Condition(p, corev1.PodScheduled).Message))
+			"%s", cluster.Joined("Redis Pod "+p.Name+" is not scheduled", podview.Condition(p, corev1.PodScheduled).Message))
 	}
 }
 

@@ -31,7 +31,7 @@ func linesOf(e *examination, check func(context.Context) (string, error)) string
 	e.check(context.Background(), "check", check)
 	var lines []string
 	for _, c := range e.result.checks {
-		lines = append(lines, joined(c.Name, c.Found, c.Advice))
+		lines = append(lines, cluster.Joined(c.Name, c.Found, c.Advice))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -53,17 +54,18 @@ func (e *examination) brokenStandbys(ctx context.Context, pods []cluster.Member)
 	first := broken[0]
 	newest, certain := e.NewestRevisions(ctx, cluster.CandidatesOf(pods))
 	replaced := certain && newest.IsOld(first.Candidate)
-	if (!mixed && !replaced) || !e.lasts(rolloutHangs, first.ID(), true) {
+	inRollout := mixed || replaced
+	if !inRollout || !e.lasts(rolloutHangs, first.ID(), true) {
 		return
 	}
 
-	advice := whereToRead(first) + "; if the workload still has that revision, correct it"
+	remedy := whereToRead(first) + "; if the workload still has that revision, correct it"
 	if replaced {
-		advice = deleteOldPod(first)
+		remedy = deleteOldPod(first)
 	} else if podview.SetKind(first.Pod) != "ReplicaSet" {
-		advice += "; then delete that Pod"
+		remedy += "; then delete that Pod"
 	}
-	e.report(rolloutHangs, diagnosis.Warning, advice, "the rollout of %s has a standby that cannot take over: %s",
+	e.report(rolloutHangs, diagnosis.Warning, remedy, "the rollout of %s has a standby that cannot take over: %s",
 		first.Workload, describe(broken, obstacleOf))
 }
 
@@ -75,6 +77,7 @@ func deleteOldPod(m cluster.Member) string {
 // failedTrial gives advice for the Pods of one workload. works says whether a Pod of their lock works.
 func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, works bool) {
 	workload := pods[0].Workload
+	owner := e.workloadOf(pods[0])
 	newest, certain := e.NewestRevisions(ctx, cluster.CandidatesOf(pods))
 	isOld := func(m cluster.Member) bool { return newest.IsOld(m.Candidate) }
 	allFailed := filter(pods, cluster.Member.CommandFailed)
@@ -85,7 +88,7 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 		e.report(rolloutHangs, diagnosis.Warning, deleteOldPod(left[0]),
 			"the newest revision of %s has no Pod, because it waits for the failed %s", workload, some(idsOf(left)))
 	case !works && e.lasts(rolloutHangs, workload, true):
-		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(pods, newest),
+		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(owner, pods, newest),
 			"no Pod of %s works yet, although another revision has replaced the failed one of %s",
 			workload, some(idsOf(allFailed)))
 	case works && len(left) > 0 && e.lasts(rolloutHangs, left[0].ID(), all(pods, cluster.Member.IsOverdue)):
@@ -96,25 +99,20 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 		return
 	}
 
-	wayBack := podview.RollbackAdvice
-	isTrusted := func(c cluster.Member) bool { return c.DeletionTimestamp == nil && podview.Trusted(c.Pod) }
-	if slices.ContainsFunc(pods, isTrusted) {
-		wayBack = "run kubectl rollout undo; " + podview.RestoreAdvice
-	}
-	advice := "correct the command, or " + wayBack
+	remedy := "correct the command, or " + cluster.WayBack(owner, cluster.CandidatesOf(pods))
 	if !certain { // the user may have gone back already, and a second undo would restore the failed revision
-		advice = "if the workload still has that revision, correct the command, and otherwise delete that Pod"
+		remedy = "if the workload still has that revision, correct the command, and otherwise delete that Pod"
 	}
 	if works { // the controller repeats a trial only beside a working Pod
-		advice = "unless the event announces a second trial, " + advice
+		remedy = "unless the event announces a second trial, " + remedy
 	}
-	e.report(rolloutHangs, diagnosis.Warning, "read the event CommandFailed, and the app's log in that Pod; "+advice,
+	e.report(rolloutHangs, diagnosis.Warning, "read the event CommandFailed, and the app's log in that Pod; "+remedy,
 		"the rollout of %s waits, because the command failed in the revision of %s", workload, some(failed))
 }
 
 // adviceAfterReplacement is for a failed Pod that has outlasted its revision. A plain undo would deploy
 // that revision again. The newest one is a rollback if its Pods have worked before.
-func adviceAfterReplacement(pods []cluster.Member, newest cluster.Revisions) string {
+func adviceAfterReplacement(owner *advice.Workload, pods []cluster.Member, newest cluster.Revisions) string {
 	showsRollback := func(c cluster.Member) bool {
 		return !newest.IsOld(c.Candidate) && c.Status.Phase == corev1.PodRunning && podview.Trusted(c.Pod)
 	}
@@ -122,5 +120,15 @@ func adviceAfterReplacement(pods []cluster.Member, newest cluster.Revisions) str
 		return "undo nothing more; " + podview.RestoreAdvice
 	}
 	return "read the events and logs of the newest Pods; if their revision is broken too, correct it, or " +
-		podview.RollbackAdvice
+		cluster.WayBack(owner, nil)
+}
+
+// workloadOf returns nil if the user may not list the Pod's workload.
+func (e *examination) workloadOf(m cluster.Member) *advice.Workload {
+	for n, w := range e.workloads {
+		if m.IsOf(w) {
+			return &e.workloads[n]
+		}
+	}
+	return nil
 }

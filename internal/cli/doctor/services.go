@@ -127,7 +127,7 @@ type cause struct {
 func (b backends) cause() cause {
 	role := b.service.Spec.Selector[b.roleKey]
 	selected := filter(b.pods, func(p cluster.Member) bool { return b.roleKey == "" || p.Labels[b.roleKey] == role })
-	ready := filter(selected, func(p cluster.Member) bool { return notReady(p) == "" })
+	ready := filter(selected, func(p cluster.Member) bool { return p.WhyNotReady() == "" })
 	if len(b.pods) == 0 {
 		return b.withoutPods()
 	}
@@ -150,7 +150,7 @@ func (b backends) cause() cause {
 
 	activeFirst := slices.Concat(filter(selected, cluster.Member.IsActive), filter(selected, cluster.Member.IsStandby))
 	return cause{
-		text:   "no selected Pod is Ready: " + describe(activeFirst, notReady),
+		text:   "no selected Pod is Ready: " + describe(activeFirst, cluster.Member.WhyNotReady),
 		advice: fmt.Sprintf("run kubectl describe pod -n %s %s", b.service.Namespace, activeFirst[0].Name),
 	}
 }
@@ -202,16 +202,16 @@ func (b backends) withoutHolder() cause {
 		}
 	case b.holder != nil:
 		return cause{verdict: diagnosis.Fit, text: "a Pod of another workload is active: " + b.holder.ID()}
-	case heldElsewhere(first, b.pods):
+	case first.HeldElsewhere(b.pods):
 		return cause{verdict: diagnosis.Fit, text: "the holder is in another cluster or namespace: " + first.Answer.Holder}
 	case slices.ContainsFunc(b.pods, cluster.Member.IsSilent):
 		return cause{
-			text:   "the holder is unknown, because not all sidecars reply: " + describe(b.pods, notActive),
+			text:   "the holder is unknown, because not all sidecars reply: " + describe(b.pods, cluster.Member.WhyNotActive),
 			advice: "let the API server and the sidecars reach each other, and run podlease status " + first.Lock,
 		}
 	}
 	return cause{
-		text:   "no Pod is active: " + describe(b.pods, notActive),
+		text:   "no Pod is active: " + describe(b.pods, cluster.Member.WhyNotActive),
 		advice: "run podlease status " + first.Lock + ", and fix what the reasons say",
 	}
 }
@@ -229,4 +229,12 @@ func (b backends) despiteReady(p cluster.Member) cause {
 		text:   p.ID() + " is selected and Ready, but Kubernetes has not updated the EndpointSlices",
 		advice: "check the Service's events and ipFamilies, and kube-controller-manager",
 	}
+}
+
+func hasPort(p cluster.Member, name string, protocol corev1.Protocol) bool {
+	return slices.ContainsFunc(slices.Concat(p.Spec.Containers, p.Spec.InitContainers), func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.Ports, func(port corev1.ContainerPort) bool {
+			return port.Name == name && port.Protocol == protocol
+		})
+	})
 }

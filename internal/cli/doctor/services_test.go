@@ -43,6 +43,7 @@ func newShop() *shop {
 	}
 	s.a, s.b, s.members[0].Answer.Active = &s.members[0], &s.members[1], true
 	w := &s.workloads[0]
+	w.Object = &metav1.ObjectMeta{}
 	w.Kind, w.Namespace, w.Name, w.Replicas = "Deployment", "shop", "web", 2
 	w.Template.Labels = map[string]string{"app": "web", annotations.Inject: "true"}
 	return s
@@ -130,7 +131,7 @@ func TestAServiceWithoutAnEndpointHasACause(t *testing.T) {
 		s.findRoleLabels()
 		b, ours := s.backendsOf(s.service, s.members, s.workloads)
 		c := b.cause()
-		got := joined(string(c.verdict), c.text, c.advice)
+		got := cluster.Joined(string(c.verdict), c.text, c.advice)
 		if !ours || !strings.Contains(got, want) || strings.HasPrefix(got, "fit") != strings.HasPrefix(want, "fit") {
 			t.Errorf("got %q (examined: %v), want %q", got, ours, want)
 		}

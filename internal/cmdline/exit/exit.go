@@ -14,13 +14,14 @@ import (
 	"github.com/podlease/podlease/internal/lease/naming"
 )
 
-// The exit codes. Each means the same in every program of podlease. Scripts and the restart rules
-// of Pods rely on them.
+// The exit codes. Each name means the same in every program of podlease. Scripts and the restart
+// rules of Pods rely on them.
 const (
 	OK            = 0
 	Other         = 1
 	Settings      = 2
 	Unfit         = 3   // too many nodes are ineligible for a quorum
+	TrialFailed   = 3   // podlease wait, which asks no node: the release has failed its trial
 	Lost          = 42  // the lease was lost, with --on-loss=exit
 	NotRecorded   = 74  // the command has exited with 0, but its run is not recorded (EX_IOERR)
 	GaveUp        = 75  // the lease was not available in time, so the command has not run (EX_TEMPFAIL)
