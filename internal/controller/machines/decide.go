@@ -28,10 +28,9 @@ type candidate struct {
 func candidateOf(pod *corev1.Pod, roleLabel string, last heartbeat, now time.Time) candidate {
 	return candidate{
 		labels: pod.Labels, machine: last.state(now), marked: slices.Contains(last.marked, pod.UID),
-		active: pod.Labels[roleLabel] == annotations.RoleActive,
-		ready:  pod.DeletionTimestamp == nil && readyCondition(pod).Status == corev1.ConditionTrue,
-		replaceable: podview.ReadyWhenActive(pod) || slices.ContainsFunc(pod.Status.InitContainerStatuses,
-			func(s corev1.ContainerStatus) bool { return s.Name == podview.ForwarderName }),
+		active:      pod.Labels[roleLabel] == annotations.RoleActive,
+		ready:       pod.DeletionTimestamp == nil && readyCondition(pod).Status == corev1.ConditionTrue,
+		replaceable: podview.ReadyWhenActive(pod) || podview.RunsForwarder(pod),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/podlease/podlease/internal/controller/machines"
 	"github.com/podlease/podlease/internal/pod/annotations"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 func TestRoleLeavesACordonedNode(t *testing.T) {
@@ -21,6 +22,13 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 	ofJob := func(p *corev1.Pod) { p.OwnerReferences[0].APIVersion, p.OwnerReferences[0].Kind = "batch/v1", "Job" }
 	gate := annotated(annotations.Readiness, annotations.ReadinessGate)
 	holder, standby, lower := on("cordoned", "a", holds), on("free", "b"), map[string]lowering{"a": nodeCordoned}
+	worker := worksIs(commandWorks)
+	forwarder := func(p *corev1.Pod) {
+		p.Status.InitContainerStatuses = append(p.Status.InitContainerStatuses,
+			corev1.ContainerStatus{Name: podview.ForwarderName, Ready: true, State: running(time.Hour)})
+	}
+	ofDaemonSet := func(p *corev1.Pod) { p.OwnerReferences[0].Kind = "DaemonSet" }
+	leaves := planned{lower: lower, stepDown: "a cordon/uid-b"}
 	type pods = []*corev1.Pod
 	for name, c := range map[string]struct {
 		pods   pods
@@ -29,6 +37,14 @@ func TestRoleLeavesACordonedNode(t *testing.T) {
 	}{
 		"a standby elsewhere": {pods: pods{holder, standby, on("cordoned", "c")},
 			want: planned{lower: map[string]lowering{"a": nodeCordoned, "c": nodeCordoned}, stepDown: "a cordon/uid-b"}},
+		"a worker keeps its task, and contends last": {
+			pods: pods{on("cordoned", "a", holds, worker), on("free", "b", worker)}, want: planned{lower: lower}},
+		"a server leaves": {want: leaves,
+			pods: pods{on("cordoned", "a", holds, worker, forwarder), on("free", "b", worker, forwarder)}},
+		"a gated worker leaves": {want: leaves,
+			pods: pods{on("cordoned", "a", holds, worker, gate), on("free", "b", worker, gate)}},
+		"the worker of a DaemonSet leaves": {want: leaves,
+			pods: pods{on("cordoned", "a", holds, worker, ofDaemonSet), on("free", "b", worker, ofDaemonSet)}},
 		"a drain may still delete the Pod": {pods: pods{on("just", "a", holds), standby},
 			want: planned{lower: lower, requeueAfter: 2 * time.Second}},
 		"the standby did not take over": {pods: pods{on("cordoned", "a", holds, asked), standby},

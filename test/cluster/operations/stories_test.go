@@ -25,7 +25,8 @@ func TestStories(t *testing.T) {
 	}{
 		{"an evicted run is repeated", cron, evictedRun},
 		{"an evicted run of a single CronJob is repeated", alone, evictedRun},
-		{"a cordon spares the holder while the standby is dead", worker, cordonBesideDeadStandby},
+		{"a cordon spares the holder while the standby is dead", server, cordonBesideDeadStandby},
+		{"a worker outlasts a cordon, and a drain still ends", worker, cordonAndThenDrain},
 		{"a dead holder leaves the Service of a gated workload", gated, deadGatedHolder},
 		{"a standby that dies with the leader leaves the Service", server, standbyDiesWithLeader},
 		{"a holder without a kubelet hands over", worker, holderWithoutKubelet},
@@ -107,6 +108,24 @@ func cordonBesideDeadStandby(r *run, w workload) {
 	defer r.breakMachine(standby.Spec.NodeName, partition)()
 	sleep(r.t.Context(), 15*time.Second)
 	r.expectGap(r.seen.work, w, r.during(20*time.Second, r.cordon(holder.Spec.NodeName)), 3*time.Second)
+}
+
+// manualsBudget is that of docs/how-to/maintain.md.
+const manualsBudget = `{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: %s}, spec: {
+  selector: {matchLabels: {app: %[1]s}}, minAvailable: 1, unhealthyPodEvictionPolicy: AlwaysAllow}}`
+
+// cordonAndThenDrain takes the whole term for one task, which is longer than the grace period.
+func cordonAndThenDrain(r *run, w workload) {
+	r.must(fmt.Sprintf(manualsBudget, w.Name), r.kubectl("apply", "--filename=-")...)
+	holder, _ := r.holderAndStandby(w)
+	terms := r.terms(w)
+	r.expectGap(r.seen.work, w, r.during(45*time.Second, r.cordon(holder.Spec.NodeName)), 3*time.Second)
+	r.Expect(r.terms(w)).To(Equal(terms), "the number of terms after the cordon")
+
+	r.Expect(r.drain(holder.Spec.NodeName, patience)).To(Succeed())
+	r.settle(w)
+	r.Expect(r.writerName(w)).NotTo(Equal(holder.Name))
+	r.Expect(r.terms(w)).To(Equal(terms+1), "the number of terms after the drain")
 }
 
 func deadGatedHolder(r *run, w workload) {
