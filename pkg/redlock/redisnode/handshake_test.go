@@ -88,6 +88,25 @@ var _ = Describe("the handshake", func() {
 		Expect(ask(node, take("a")).Outcome).To(Equal(redlock.Taken))
 	})
 
+	It("goes on if a full server refuses to load the scripts", func() {
+		const info = "run_id:abc\r\nredis_version:9.2.0\r\nrole:master\r\nmaxmemory_policy:noeviction\r\n"
+		fake, err := newFakeServer(func(command []string) string {
+			switch strings.ToLower(command[0]) {
+			case "info":
+				return fmt.Sprintf("$%d\r\n%s\r\n", len(info), info)
+			case "script":
+				return "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
+			case "evalsha":
+				return "-NOSCRIPT No matching script.\r\n"
+			}
+			return withHandshake(func([]string) string { return outcome(1) })(command)
+		})
+		Expect(err).NotTo(HaveOccurred())
+		DeferCleanup(fake.close)
+		Expect(ask(open(redisnode.Config{Address: fake.addr()}), take("a")).Outcome).To(Equal(redlock.Taken))
+		Expect(fake.commands("script")).To(HaveLen(3), "the scripts for this server process")
+	})
+
 	It("does not skip the checks of a busy server", func() {
 		fake := answering("info", func() string { return busy })
 		Expect(errorOf(open(redisnode.Config{Address: fake.addr()}), take("a"))).To(beRefused(redlock.KindLoading))
