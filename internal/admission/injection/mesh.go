@@ -29,6 +29,8 @@ type mesh struct {
 	ownPorts string
 	// directFrom are the source addresses from which the proxy's user reaches the app directly.
 	directFrom []netip.Addr
+	// dialsPodIP means that the proxy reaches the app at the Pod's address, and not at loopback.
+	dialsPodIP bool
 	// optInKey and optInValue are the label or annotation by which a Pod template asks for the proxy.
 	optInKey, optInValue string
 }
@@ -38,12 +40,12 @@ const linkerdProxy = "linkerd-proxy"
 var meshes = []mesh{
 	{
 		proxy: istioProxy, excludeKey: "traffic.sidecar.istio.io/excludeInboundPorts",
-		setup: "istio-init", excludeFlag: "-d",
+		setup: "istio-init", excludeFlag: "-d", dialsPodIP: true,
 		directFrom: []netip.Addr{netip.MustParseAddr("127.0.0.6"), netip.MustParseAddr("::6")},
 	},
 	{
 		proxy: linkerdProxy, excludeKey: "config.linkerd.io/skip-inbound-ports",
-		setup: "linkerd-init", excludeFlag: "--inbound-ports-to-ignore", ownPorts: "4190,4191",
+		setup: "linkerd-init", excludeFlag: "--inbound-ports-to-ignore", ownPorts: "4190,4191", dialsPodIP: true,
 	},
 	{
 		proxy: "kuma-sidecar", excludeKey: "traffic.kuma.io/exclude-inbound-ports",
