@@ -11,7 +11,7 @@ func TestWrongFlagsAreNamedWithTheirValue(t *testing.T) {
 		"--port=http:4:5:6", "--port=mqtt:4:4:6", "--port=mqtt:2:5:6", "--port=mqtt:3:5:6", "--port=mqtt:4:5:1",
 		"--pod-ip=0.0.0.0", "--pod-ip=fe80::1", "--pod-ip=pod", "--control-listen=8485",
 		"--max-connections=0", "--max-connections=100001", "--max-wait=0s", "--max-wait=11m",
-		"--shared-ports=mqtt", "--pod-ips=pod", "--pod-ips=10.0.0.1,::",
+		"--shared-ports=mqtt", "--via-loopback=mqtt", "--pod-ips=pod", "--pod-ips=10.0.0.1,::",
 	} {
 		o, f := newOptions()
 		err := o.parse(f, []string{"--port=http:1:2:3", wrong}, []string{"PODLEASE_POD_IP=10.0.0.1"})

@@ -25,7 +25,7 @@ func TestASparePortCanBeUsedAgainAtOnce(t *testing.T) {
 	uses := map[int]int{}
 	for range 20 {
 		d := dialer{spareUntil: time.Minute} // begins with the same port each time
-		s, err := d.dial(0, ln.Addr().(*net.TCPAddr).AddrPort())
+		s, err := d.dial(0, anySource, ln.Addr().(*net.TCPAddr).AddrPort())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 func tcpStream(t *testing.T) (*stream, *net.TCPConn) {
 	t.Helper()
 	ln := listenOnLoopback(t)
-	s, err := new(dialer).dial(0, ln.Addr().(*net.TCPAddr).AddrPort())
+	s, err := new(dialer).dial(0, anySource, ln.Addr().(*net.TCPAddr).AddrPort())
 	if err != nil {
 		t.Fatal(err)
 	}
