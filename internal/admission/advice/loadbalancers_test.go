@@ -39,6 +39,15 @@ func TestIngressOfGKELosesTheHealthPath(t *testing.T) {
 	plain.Spec.Template.Annotations[annotations.OnLoss] = annotations.OnLossExec
 	plain.Spec.MinReadySeconds = 10
 	expectFinding(t, plain, c, "BackendConfig")
+
+	behindLogin := plain.DeepCopy()
+	pod := &behindLogin.Spec.Template
+	pod.Spec.Containers[0].Name = "login"
+	pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: "app", Command: []string{"/app"}})
+	pod.Annotations[annotations.AppContainer] = "app"
+	pod.Annotations[annotations.Accept] = "container/login"
+	expectFinding(t, behindLogin, c, `container "login"`, "BackendConfig")
+
 	s.Annotations["cloud.google.com/backend-config"] = `{"default":"orders"}`
 	expectFinding(t, plain, c)
 }
