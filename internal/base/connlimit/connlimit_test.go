@@ -108,3 +108,27 @@ func TestClosedConnectionsMakeRoom(t *testing.T) {
 		t.Error("closed connections still count")
 	}
 }
+
+func TestReservedConnectionsHaveTheirOwnLimit(t *testing.T) {
+	d := newDialer(2)
+	reserved := func() (client, server net.Conn) {
+		client, server = d.dial(t, "10.0.0.1")
+		connlimit.Reserve(server)
+		return client, server
+	}
+	first, firstServer := reserved()
+	for i := range 10 {
+		d.dial(t, fmt.Sprint("10.1.0.", i))
+		if _, server := reserved(); server.Close() != nil {
+			t.Error("a reserved connection does not close")
+		}
+	}
+	if !works(first, firstServer) {
+		t.Error("other clients, or closed connections, have taken a reserved place")
+	}
+	reserved()
+	reserved()
+	if works(first, firstServer) {
+		t.Error("three reserved connections are open, want 2")
+	}
+}
