@@ -6,7 +6,7 @@ import (
 )
 
 // ClientsNeedActivePod reports whether the workload's clients have an outage while no Pod is active,
-// because of a forwarder or gated readiness. In doubt it reports true, so that an alert fires.
+// because of a forwarder or readiness gating. In doubt it reports true, so that an alert fires.
 func (c *Config) ClientsNeedActivePod() bool {
 	if c.Forward || c.ReadinessGate {
 		return true
