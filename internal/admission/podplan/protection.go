@@ -38,10 +38,27 @@ func ProtectionAskedBy(t corev1.PodTemplateSpec, defaultLock string) Protection 
 	}
 }
 
+// ProtectionShownBy reads a Pod of which only the metadata is known. defaultLock counts if it names no lock.
+func ProtectionShownBy(pod metav1.Object, defaultLock string) Protection {
+	if pod.GetLabels()[annotations.Injected] != annotations.True {
+		return Protection{}
+	}
+	given := pod.GetAnnotations()
+	return Protection{cmp.Or(given[annotations.Lock], defaultLock), given[annotations.OnLoss] == annotations.OnLossExec}
+}
+
+// Lacks reports whether an app with this protection lacks the other's sidecar or podlease exec. Several
+// such Pods then work at once.
+func (p Protection) Lacks(other Protection) bool {
+	lacksSidecar := other.Lock != "" && p.Lock == ""
+	lacksExec := other.Exec && !p.Exec
+	return lacksSidecar || lacksExec
+}
+
 // Escapes reports whether an app with this protection can work while a Pod with the other one is active.
-// It then lacks the other's sidecar or podlease exec, or has another lock.
+// It then lacks a part of that protection, or has another lock.
 func (p Protection) Escapes(other Protection) bool {
-	return other.Lock != "" && (p.Lock != other.Lock || other.Exec && !p.Exec)
+	return other.Lock != "" && (p.Lacks(other) || p.Lock != other.Lock)
 }
 
 // MissedWebhook reports whether a Pod asks for the sidecar, and the webhook has never seen it.
@@ -59,7 +76,8 @@ func MissedExec(pod *corev1.Pod) bool {
 // missed the webhook can stay for months. If its machine dies, its replacement works, as without podlease.
 func CountsAsEnded(old, pod *corev1.Pod) bool {
 	replacesIt := podview.Revision(pod) != "" && podview.Revision(pod) == podview.Revision(old)
-	return podview.Finished(old) || replacesIt && podview.Overdue(old) && MissedExec(old)
+	givenUp := replacesIt && podview.Overdue(old) && MissedExec(old)
+	return podview.Finished(old) || givenUp
 }
 
 // WantsSidecar reports whether an object asks for the sidecar.

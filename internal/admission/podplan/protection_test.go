@@ -26,3 +26,23 @@ func TestWhichPodsHaveMissedTheWebhook(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichProtectionsEscape(t *testing.T) {
+	none, sidecar := Protection{}, Protection{Lock: "shop/orders"}
+	exec, elsewhere := Protection{Lock: "shop/orders", Exec: true}, Protection{Lock: "shop/other", Exec: true}
+	for name, c := range map[string]struct {
+		old, other     Protection
+		lacks, escapes bool
+	}{
+		"the same":            {old: exec, other: exec},
+		"more than the other": {old: exec, other: sidecar},
+		"beside a plain Pod":  {old: none, other: none},
+		"no sidecar":          {old: none, other: sidecar, lacks: true, escapes: true},
+		"no podlease exec":    {old: sidecar, other: exec, lacks: true, escapes: true},
+		"another lock":        {old: elsewhere, other: exec, escapes: true},
+	} {
+		if lacks, escapes := c.old.Lacks(c.other), c.old.Escapes(c.other); lacks != c.lacks || escapes != c.escapes {
+			t.Errorf("%s: lacks %t and escapes %t, want %t and %t", name, lacks, escapes, c.lacks, c.escapes)
+		}
+	}
+}

@@ -69,19 +69,31 @@ func IsSet(given map[string]string, key string) bool {
 // metricsWords mark the name of a port for metrics.
 var metricsWords = []string{"prom", "prometheus", "exporter", "telemetry", "monitor", "monitoring"}
 
-// IsMetricsPort reports whether the name of a port says that it serves metrics. Through the
-// forwarder, such a port would show the active Pod's figures for all Pods.
-func IsMetricsPort(name string) bool {
-	return strings.Contains(name, "metric") ||
-		slices.ContainsFunc(strings.Split(name, "-"), func(word string) bool { return slices.Contains(metricsWords, word) })
-}
-
 // endsInMetrics matches a name with a word such as metrics, httpmetrics, metrics2 or metricsport.
 var endsInMetrics = regexp.MustCompile(`metrics?(port|https?)?\d*(-|$)`)
 
-// ServesMetrics is [IsMetricsPort] for a port that a Service uses. There, a name such as
-// metricsservice is that of an API with clients. The mode server cannot see Services, and keeps the
-// wider rule, so that a running workload keeps its forwarded ports.
-func ServesMetrics(name string) bool {
-	return endsInMetrics.MatchString(name) || IsMetricsPort(strings.ReplaceAll(name, "metric", ""))
+// Purpose is what the name of a port says about its users.
+type Purpose int
+
+// The purposes.
+const (
+	ForClients Purpose = iota
+	// MaybeForMetrics is that of a name such as metricsservice, which may be an API with clients. The mode
+	// server does not forward such a port, but a Service that leads there has clients.
+	MaybeForMetrics
+	// ForMetrics ports would show the active Pod's figures for all Pods, if the forwarder had them.
+	ForMetrics
+)
+
+// PurposeOf is the only judge of the names of ports.
+func PurposeOf(name string) Purpose {
+	words := strings.Split(strings.ReplaceAll(name, "metric", ""), "-")
+	hasWord := slices.ContainsFunc(words, func(word string) bool { return slices.Contains(metricsWords, word) })
+	switch {
+	case hasWord || endsInMetrics.MatchString(name):
+		return ForMetrics
+	case strings.Contains(name, "metric"):
+		return MaybeForMetrics
+	}
+	return ForClients
 }
