@@ -75,7 +75,7 @@ func keepsImages(i installation) {
 
 	i.registry = i.t.TempDir()
 	i.helm("package", chart, "--version=9.8.7", "--app-version=v9.8.7", "--destination", i.registry) // as in hack/release
-	upgrade := strings.Replace(documented(i.t, "upgrade.md", "Steps", "sh")[0],
+	upgrade := strings.Replace(documented(i.t, "upgrade.md", "To a published release", "sh")[0],
 		"oci://ghcr.io/podlease/charts/podlease --version VERSION", `"$REGISTRY/podlease-9.8.7.tgz"`, 1)
 	i.follow(strings.TrimSpace(upgrade) + " " + documented(i.t, "upgrade.md", "From `make install` to a release", "")[0])
 	expectImages("ghcr.io/podlease/", "v9.8.7")
