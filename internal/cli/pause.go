@@ -22,8 +22,11 @@ import (
 
 const pauseRights = "You need permission to list and patch Pods, and to list, create and patch that ConfigMap."
 
+const aboutJobs = "The active Pod of a Job exits with code 42, which fails a Job with backoffLimit: 0."
+
 const pauseAbout = `Stops the app, and waits until each Pod has confirmed that. The active Pod ends its term, and no Pod
 takes over until you run podlease resume. With the mode ask, only the task that asks stops.
+` + aboutJobs + `
 
 Sets the annotation podlease.io/paused of all Pods to true, and records the pause for new Pods in the
 ConfigMap ` + pauses.ConfigMap + `.
@@ -83,6 +86,12 @@ func (t *tool) pause(
 
 	r := t.requestFor(k, scope, candidates[0])
 	r.Timeout = timeout
+	for _, c := range candidates {
+		if c.Label() == annotations.RoleActive {
+			r.WarnOfJob(c)
+		}
+	}
+
 	var assumed []string
 	if timeout > 0 {
 		if assumed, err = r.ConfirmPause(ctx, candidates); err != nil {

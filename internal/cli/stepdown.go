@@ -13,6 +13,7 @@ import (
 const stepDownAbout = `Moves the active role to a standby, and prints which Pod has it then. If no standby can take
 over, the command says why, and the active Pod stays active. The only Pod of a lock steps down all
 the same, and begins a new term. The command does not wait until the new app is ready.
+` + aboutJobs + `
 
 You need permission to list and patch Pods. Without permission to get pods/proxy, the command
 cannot see every reason why a standby does not contend.

@@ -81,6 +81,7 @@ func (r Request) Run(ctx context.Context) error {
 			return err
 		}
 		r.Printf("asked pod %s to step down, standbys: %d", p.ID(), len(all.filter(canTakeOver)))
+		r.WarnOfJob(p.Candidate)
 	}
 
 	if r.Timeout == 0 {
@@ -105,6 +106,8 @@ func (r Request) successors(all pods) pods {
 func (r Request) refusal(lock string, all pods) error {
 	holders := all.filter(pod.IsActive)
 	wanted := r.successors(all)
+	onlyPod := r.To == "" && all.hasNoStandby()
+	standbyMayBeElsewhere := r.To == "" && len(holders) > 0 && holders[0].MayShareLock()
 	switch {
 	case r.To != "" && len(wanted) != 1:
 		return &settings.Error{Flag: "to", Text: fmt.Sprintf("--to %q is not allowed: want one of %v", r.To, all)}
@@ -112,7 +115,7 @@ func (r Request) refusal(lock string, all pods) error {
 		return fmt.Errorf("the holder of lock %q is unknown, because not all sidecars reply: run podlease status", lock)
 	case len(holders) == 0:
 		return fmt.Errorf("no Pod is active for lock %q, standbys: %d", lock, len(all.filter(canTakeOver)))
-	case r.Force, len(wanted.filter(canTakeOver)) > 0, r.To == "" && (all.hasNoStandby() || holders[0].MayShareLock()):
+	case r.Force, len(wanted.filter(canTakeOver)) > 0, onlyPod, standbyMayBeElsewhere:
 		return nil
 	case r.To != "":
 		return fmt.Errorf("pod %v stays active, because the Pod of --to cannot take over (%s): "+
@@ -161,7 +164,8 @@ func (r Request) await(ctx context.Context, before pods) error {
 		timeout: r.Timeout + gracePeriodIfNoAnswer(former[0]),
 		done: func(all pods) bool {
 			result, _ := all.outcomeAfter(former)
-			return result == moved || result == returned || (result == holderUnknown && r.To == "")
+			cannotLearnMore := result == holderUnknown && r.To == ""
+			return result == moved || result == returned || cannotLearnMore
 		},
 		lacksOrder: pod.IsActive,
 	})
