@@ -1,7 +1,6 @@
 package execcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -58,8 +57,15 @@ func replace(path string, source io.Reader) error {
 		return err
 	}
 	defer os.Remove(target.Name()) // the file is gone after the rename
-	_, err = io.Copy(target, source)
-	if err := cmp.Or(err, target.Chmod(installedMode), target.Close()); err != nil {
+	defer target.Close()           // only after an error
+
+	if _, err := io.Copy(target, source); err != nil {
+		return err
+	}
+	if err := target.Chmod(installedMode); err != nil {
+		return err
+	}
+	if err := target.Close(); err != nil {
 		return err
 	}
 	return os.Rename(target.Name(), path)
