@@ -34,7 +34,7 @@ func (p *pod) startGuard() {
 	g := &guardProcess{}
 	g.process, p.guard = p.newProcess("guard", g.ended), g
 	g.stateMachine = guard.NewStateMachine(p.now, guard.Settings{
-		Wait: -1, Init: p.contained, InPod: true, HasPostStart: p.hooks, HasPreStop: p.hooks,
+		Wait: -1, Init: p.contained, InPod: true, FollowsSidecar: true, HasPostStart: p.hooks, HasPreStop: p.hooks,
 	})
 	g.client = guard.NewSidecar("http://"+statusAddress, "http://"+controlAddress, p.clock, logr.Discard())
 	g.client.HTTP = &http.Client{Transport: g.process}

@@ -98,7 +98,7 @@ func mutants() []mutant {
 		l.FinishForMs, err = 0, nil`)},
 		{"the guard confirms the stop when the first process exits", overlap, in(worker, mixed),
 			edit(runningFile,
-				`		m.commandExited(e.Result)`, `		m.commandGone(e.Result, nil)
+				`		m.commandExited(e.Result)`, `		m.commandGone(e)
 		return`)},
 
 		{"the guard does not confirm a start that was refused", "waits for nothing", in(worker, starts),
@@ -130,7 +130,7 @@ func mutants() []mutant {
 		{"a hook's signal asks the guard to exit", "exits after its preStop hook", in(worker, notices),
 			edit(hooksFile, `return m.now < m.hookSignalsUntil`, `return false`)},
 		{"a hook that stops the app is a crash", "exits after its preStop hook", in(worker, notices),
-			edit("internal/exec/guard/statemachine.go", `ranPreStop := c.notice != ""`, `ranPreStop := false`)},
+			edit("internal/exec/guard/ending.go", `ranPreStop := c.notice != ""`, `ranPreStop := false`)},
 		{"the guard waits for the kubelet's signal without a limit", "keeps its term after", in(worker, probes),
 			edit(hooksFile, `m.now + kubeletSignalLag`, `timing.Never`)},
 		{"a hook outlives its command", "outlives its command", in(worker, notices),

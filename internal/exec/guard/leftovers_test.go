@@ -4,7 +4,6 @@ package guard_test
 
 import (
 	"errors"
-	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -21,12 +20,6 @@ func TestWorkMayFinishAfterAnExitThatNobodyHasAskedFor(t *testing.T) {
 	wait := func(d time.Duration) func(*fakeCommand) { return func(*fakeCommand) { advance(d) } }
 	send := func(sig syscall.Signal) func(*fakeCommand) { return func(f *fakeCommand) { f.fixture.signals <- sig } }
 	lose := func(f *fakeCommand) { f.reply(standby("held by shop/b")) }
-	renew := func(f *fakeCommand) {
-		for range 60 {
-			advance(second)
-			f.reply(active("one"))
-		}
-	}
 
 	for name, story := range map[string]struct {
 		workUntil  time.Duration
@@ -34,7 +27,6 @@ func TestWorkMayFinishAfterAnExitThatNobodyHasAskedFor(t *testing.T) {
 		term, kill time.Duration
 		code       int
 	}{
-		"slow work has a minute":       {forever, steps{exit(0), renew}, time.Minute, time.Minute + 2*second, 1},
 		"after a crash, a second":      {forever, steps{exit(crash)}, second, 3 * second, crash},
 		"its end ends the wait":        {soon, steps{exit(0)}, soon, soon + 2*second, 0},
 		"an agent causes no wait":      {0, steps{exit(0)}, 0, 2 * second, 0},
@@ -76,48 +68,27 @@ func TestWorkMayFinishAfterAnExitThatNobodyHasAskedFor(t *testing.T) {
 	}
 }
 
-func TestARunCountsIfOnlyTheMinuteHasCutItsWork(t *testing.T) {
-	const again, repeated = "to run it again, use another --run-id", "the next host repeats it"
-	send := func(sig syscall.Signal) func(*fakeCommand) { return func(f *fakeCommand) { f.fixture.signals <- sig } }
-	for name, story := range map[string]struct {
-		runID    string
-		during   func(*fakeCommand)
-		recorded int
-		message  string
-	}{
-		"nothing else happens": {"noon", func(*fakeCommand) {}, 1, "no host repeats it: " + again},
-		"it has no run ID":     {"", func(*fakeCommand) {}, 0, "outside podlease exec"},
-		"a window is resized":  {"noon", send(syscall.SIGWINCH), 1, again},
-		"SIGTERM comes":        {"noon", send(syscall.SIGTERM), 0, repeated},
-		"SIGHUP comes":         {"noon", send(syscall.SIGHUP), 0, repeated},
-		"the lease is lost":    {"noon", func(f *fakeCommand) { f.reply(standby("held")) }, 0, repeated},
-		"only the keeper ends the term": {
-			"noon", func(f *fakeCommand) { f.interrupted = true }, 0, repeated,
-		},
-		"no quorum records it": {
-			"noon", func(f *fakeCommand) { f.notRecorded = errors.New("no quorum") }, 1, "may run again: no quorum",
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s, reply := newFixture(t), active("one")
-				s.start = func(f *fakeCommand) error {
-					f.workUntil = time.Hour
-					return nil
-				}
-				reply.RunID = story.runID
-				s.reply(reply)
-				f := s.commands()[0]
-				f.endMain(0)
-				synctest.Wait()
-				story.during(f)
-				s.keepActive("one", 70*time.Second)
+func TestSlowWorkKeepsTheLeaseUntilItEnds(t *testing.T) {
+	const work = 10 * time.Minute
+	synctest.Test(t, func(t *testing.T) {
+		s, reply := newFixture(t), active("one")
+		s.start = func(f *fakeCommand) error {
+			f.workUntil = work
+			return nil
+		}
+		reply.RunID = "noon"
+		s.reply(reply)
+		f := s.commands()[0]
+		f.endMain(0)
+		s.keepActive("one", work-time.Second)
+		if len(f.signals()) != 0 || len(s.outcomes()) != 0 {
+			t.Fatalf("signals %v and reports %v while the work runs, want none", f.signals(), s.outcomes())
+		}
 
-				s.wantExit(1, "processes: upload")
-				if s.recorded != story.recorded || !strings.HasSuffix(s.err.Error(), story.message) {
-					t.Errorf("recorded %d times with %q; want %d, and the end %q", s.recorded, s.err, story.recorded, story.message)
-				}
-			})
-		})
-	}
+		advance(time.Second)
+		f.endOthers()
+		if code, err := s.result(); code != 0 || err != nil || s.recorded != 1 {
+			t.Errorf("exit code %d with %v, recorded %d times; want a recorded success", code, err, s.recorded)
+		}
+	})
 }

@@ -80,7 +80,24 @@ func TestPostStartGivesTheCommandAHeadStart(t *testing.T) {
 	}
 }
 
-// The guard may have got a late renewal. It must not take that cut for the end of the minute, and record the run.
+func TestWorkIsNamedOnceAfterAMinute(t *testing.T) {
+	m := stopping.New(stopping.Settings{Stop: syscall.SIGTERM})
+	m.Step(0, stopping.Event{Orders: []stopping.Order{{Schedule: term.Until(time.Hour, 2*s).Schedule()}}})
+	m.Step(s, stopping.Event{Exited: true, Succeeded: true, WorkRuns: true})
+	var named []time.Duration
+	for now := m.Wake(); now < time.Hour; now = m.Wake() {
+		for _, e := range m.Step(now, stopping.Event{WorkRuns: true}) {
+			if e.Kind == stopping.NameWork {
+				named = append(named, now)
+			}
+		}
+	}
+	if want := []time.Duration{61 * s}; !slices.Equal(named, want) || !m.AwaitsWork() {
+		t.Errorf("named at %v, and the wait lasts: %t; want %v, and true", named, m.AwaitsWork(), want)
+	}
+}
+
+// The guard may have got a late renewal, and so may not know of that end.
 func TestTheKeeperReportsThatTheEndOfTheTermHasCutWork(t *testing.T) {
 	m, _ := started(stopping.Settings{})
 	m.Step(s, stopping.Event{Exited: true, Succeeded: true, WorkRuns: true})
@@ -103,14 +120,18 @@ func TestAProgramsOwnSignalEndsOnlyItsTerm(t *testing.T) {
 		"the same signal after the end":          {quit, 7100 * time.Millisecond, signals{quit}},
 		"the same signal, which it has outlived": {quit, 6 * s, signals{quit, terminate}},
 	} {
-		m, _ := started(stopping.Settings{OwnStop: func() syscall.Signal { return quit }})
+		m, _ := started(stopping.Settings{ByProgram: true})
 		var got signals
 		for now := 6 * s; now < 9*s; now += 100 * time.Millisecond {
 			var event stopping.Event
 			if now == story.at {
 				event = order(stopping.PassExit, story.kubelet)
 			}
-			for _, e := range m.Step(now, event) {
+			effects := m.Step(now, event)
+			if slices.Contains(effects, stopping.Effect{Kind: stopping.FindOwnStop}) {
+				effects = m.Step(m.Wake(), stopping.Event{OwnStop: quit})
+			}
+			for _, e := range effects {
 				if e.Kind == stopping.Signal {
 					got = append(got, e.Signal)
 				}
