@@ -104,6 +104,7 @@ func (r *run) runbook(heading string, count int) []string {
 func (r *run) follow(commands string, w workload) string {
 	// A later -n of the runbook overrides this flag.
 	inNamespace := fmt.Sprintf("kubectl() { command kubectl --namespace=%s \"$@\"; }\n", r.namespace)
+	inNamespace += fmt.Sprintf("podlease() { %s \"$@\" --namespace=%s; }\n", r.tool, r.namespace)
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 	defer cancel()
 
