@@ -45,7 +45,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [fuzz, sim-long, admission-long, test-repeat, vulncheck]
+        target: [fuzz, sim-long, admission-long, scripts-long, test-repeat, vulncheck]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     permissions:
@@ -60,6 +60,11 @@ jobs:
           check-latest: true
       - if: matrix.target == 'test-repeat'
         run: sudo hack/packages redis-server:redis-server
+      # The scripts run in user namespaces, which Ubuntu refuses by default.
+      - if: matrix.target == 'scripts-long'
+        run: |
+          sudo hack/packages redis-server:redis-server /usr/sbin/sshd:openssh-server
+          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: make ${{ matrix.target }} FUZZFOR=10m SIMFOR=2h
       - name: Print the runs that failed
         if: failure() && matrix.target == 'test-repeat'
