@@ -50,13 +50,16 @@ func (e *NotFoundError) Error() string {
 // has no slash, Find uses the namespace of the kubeconfig's context. A name that finds nothing
 // that way may be KIND/NAME, as for kubectl.
 func (c *Cluster) Find(ctx context.Context, scope Scope, name string) ([]Candidate, error) {
-	found, err := c.find(ctx, scope, name, named)
 	kind, workload, ok := ParseWorkload(name)
+	if !ok {
+		return c.find(ctx, scope, name, named)
+	}
 	// Most users may not list Pods in a namespace such as "deployment". After any other error, that
 	// namespace may have the lock, and a command must not change another one.
-	_, notFound := errors.AsType[*NotFoundError](err)
-	foundNothing := notFound || apierrors.IsForbidden(err)
-	if !ok || !foundNothing {
+	candidates, err := c.Candidates(ctx, c.namespaceOf(scope, name))
+	found := named(candidates, name)
+	otherError := err != nil && !apierrors.IsForbidden(err)
+	if len(found) > 0 || otherError {
 		return found, err
 	}
 	found, err = c.find(ctx, scope, workload, func(candidates []Candidate, name string) []Candidate {

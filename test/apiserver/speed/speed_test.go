@@ -61,6 +61,7 @@ func (t tool) inCluster(b *testing.B) {
 	}{
 		{"status", "held by", []string{"status", "-A"}},
 		{"doctor", "each Service of Pods with a sidecar has a ready endpoint", []string{"doctor"}},
+		{"wait", "works", []string{"wait", first.lock()}},
 		{"history", "still active", []string{"history", first.lock()}},
 		{"step-down", "is active", []string{"step-down", first.lock()}},
 	} {

@@ -160,6 +160,12 @@ func (c *cluster) create(b *testing.B, w *workload) error {
 	if err := c.objects.Create(b.Context(), d); err != nil {
 		return err
 	}
+	d.Status = appsv1.DeploymentStatus{
+		ObservedGeneration: d.Generation, Replicas: *d.Spec.Replicas, UpdatedReplicas: *d.Spec.Replicas,
+	}
+	if err := c.objects.Status().Update(b.Context(), d); err != nil {
+		return err
+	}
 	w.set = &appsv1.ReplicaSet{
 		ObjectMeta: in(w.namespace, w.name+"-"+revision),
 		Spec:       appsv1.ReplicaSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template},
@@ -242,8 +248,11 @@ func (c *cluster) runningPod(b *testing.B, w workload) string {
 		conditions = append(conditions, gate.ConditionType)
 	}
 	for _, kind := range conditions {
-		pod.Status.Conditions = append(pod.Status.Conditions,
-			corev1.PodCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: since})
+		condition := corev1.PodCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: since}
+		if kind == annotations.CommandWorks {
+			condition.Reason = annotations.TrialPassed
+		}
+		pod.Status.Conditions = append(pod.Status.Conditions, condition)
 	}
 	must(b, c.objects.Status().Patch(b.Context(), pod, client.MergeFrom(before)))
 	text, err := json.Marshal(pod)

@@ -16,6 +16,7 @@ var _ = DescribeTable("A user without rights in a namespace gets one line about 
 	Entry("from version, which succeeds", 0, []string{"version"}, SpecTimeout(timeout)),
 	Entry("from status", 1, []string{"status"}, SpecTimeout(timeout)),
 	Entry("from history", 1, []string{"history", "web"}, SpecTimeout(timeout)),
+	Entry("from wait", 1, []string{"wait", "web"}, SpecTimeout(timeout)),
 	Entry("from doctor", 1, []string{"doctor"}, SpecTimeout(timeout)),
 	Entry("from adopt", 1, []string{"adopt", "deployment/web"}, SpecTimeout(timeout)),
 	Entry("from step-down", 1, []string{"step-down", "web"}, SpecTimeout(timeout)),
