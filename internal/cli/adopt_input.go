@@ -66,6 +66,7 @@ func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []
 	}
 	f.Kubeconfig = o.Kubeconfig
 	f.Context = o.Context
+	f.Tool = o.call
 	return f, err
 }
 

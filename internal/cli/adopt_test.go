@@ -451,3 +451,26 @@ func TestAdoptNamesOnlySomeOfManyWorkloads(t *testing.T) {
 		t.Errorf("exit code %d, want 2 and a short list: %s", code, stderr)
 	}
 }
+
+// The reader pastes the commands, and bin/podlease or a plugin is not podlease in the PATH.
+func TestAdoptsCommandsCallTheToolAsTheUserHas(t *testing.T) {
+	file := writeFile(t, "app.yaml", `{apiVersion: apps/v1, kind: Deployment,
+  metadata: {name: app, labels: {app.kubernetes.io/managed-by: Helm}},
+  spec: {selector: {matchLabels: {app: app}}, template: {metadata: {labels: {app: app}},
+    spec: {containers: [{name: app, image: app, command: [/app]}]}}}}`)
+	for program, want := range map[string]string{
+		"bin/podlease": "bin/podlease", "/usr/bin/kubectl-podlease": "kubectl podlease", "/my tools/p": "'/my tools/p'",
+	} {
+		var out strings.Builder
+		args := []string{program, "adopt", "-f", file, "--stop-signal=INT", "--context=prod", "-n", "shop"}
+		Run(t.Context(), "", args, nil, &out, &out)
+		for _, command := range []string{
+			"| " + want + " adopt -f - deployment/app --check --stop-signal INT --context prod -n shop\n",
+			" " + want + " wait deployment/app --timeout=10m --context prod -n shop",
+		} {
+			if !strings.Contains(out.String(), command) {
+				t.Errorf("want %q in\n%s", command, out.String())
+			}
+		}
+	}
+}

@@ -27,7 +27,7 @@ type ImageConfig struct {
 // returns the architectures on which the Pods can run with podlease.
 func ImageToRead(facts Facts, wish Wish) (image string, architectures []string) {
 	p := newPlanner(facts, wish)
-	needed := p.lacksCommand() || p.lacksStopSignal() || p.copiesCommand()
+	needed := p.lacksCommand() || p.lacksStopSignal() || p.copiesCommand() || p.comparesStopSignal()
 	checkFails := wish.Check && !p.usesPodlease()
 	if !needed || p.appUnknown || wish.Command != "" || checkFails {
 		return "", nil

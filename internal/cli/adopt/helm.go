@@ -4,12 +4,8 @@ import (
 	"cmp"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
 
-// The annotations with which Helm marks the objects of a release.
-const (
-	releaseName      = "meta.helm.sh/release-name"
-	releaseNamespace = "meta.helm.sh/release-namespace"
+	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // ValuesFile is the file for the values of all steps. It is separate from the user's own file, so
@@ -23,7 +19,7 @@ const AnnotationsValue = "podAnnotations"
 func managedByHelm(o metav1.Object) bool {
 	set := o.GetLabels()
 	return set["app.kubernetes.io/managed-by"] == "Helm" || set["heritage"] == "Helm" ||
-		set["helm.sh/chart"]+o.GetAnnotations()[releaseName] != ""
+		set["helm.sh/chart"]+o.GetAnnotations()[podview.HelmRelease] != ""
 }
 
 // releaseOf is empty if the object does not say to which release it belongs. Helm writes the
@@ -31,9 +27,9 @@ func managedByHelm(o metav1.Object) bool {
 func releaseOf(o metav1.Object) string {
 	instance, release := o.GetLabels()["app.kubernetes.io/instance"], o.GetLabels()["release"]
 	if instance != "" && release != "" && instance != release {
-		return o.GetAnnotations()[releaseName]
+		return o.GetAnnotations()[podview.HelmRelease]
 	}
-	return cmp.Or(o.GetAnnotations()[releaseName], instance, release)
+	return cmp.Or(o.GetAnnotations()[podview.HelmRelease], instance, release)
 }
 
 // helm returns a command for the release, with the user's own values. Helm 3 and Helm 4 take the
@@ -50,7 +46,7 @@ func (p *planner) helm(verb string, flags ...string) string {
 	if p.Context != "" {
 		words = append(words, "--kube-context", p.Context)
 	}
-	if namespace := cmp.Or(p.Workload.GetAnnotations()[releaseNamespace], p.Namespace); namespace != "" {
+	if namespace := cmp.Or(p.Workload.GetAnnotations()[podview.HelmNamespace], p.Namespace); namespace != "" {
 		words = append(words, "-n", namespace)
 	}
 	return shell(words...) + " " + release + ` "$CHART" --version "$VERSION" -f "$VALUES" ` + shell(flags...)
@@ -61,15 +57,15 @@ func (p *planner) upgrade() string { return p.helm("upgrade", "-f", ValuesFile) 
 // renderCheck returns a command that fails unless the values reach the workload, and no other one. A
 // chart ignores a value that it does not know. Other workloads that use podlease today may go on.
 func (p *planner) renderCheck() string {
-	check := []string{"podlease", "adopt", "-f", "-", string(p.workload()), "--check"}
-	if p.Namespace != "" {
-		check = append(check, "-n", p.Namespace)
-	}
+	check := []string{"adopt", "-f", "-", string(p.workload()), "--check"}
 	if p.wish.Command != "" {
 		check = append(check, "--command", p.wish.Command)
+	}
+	if p.wish.StopSignal != "" {
+		check = append(check, "--stop-signal", p.wish.StopSignal)
 	}
 	for _, other := range p.otherUsers() {
 		check = append(check, "--accept="+other.Target())
 	}
-	return p.helm("template", "-f", ValuesFile) + " | " + shell(check...)
+	return p.helm("template", "-f", ValuesFile) + " | " + p.podlease(check...)
 }
