@@ -29,7 +29,8 @@ func (a *app) shell(commands string) {
 	a.write("kubeconfig", a.kubectl("config", "view", "--raw"))
 	cmd := exec.CommandContext(a.ctx, "sh", "-ec",
 		"kubectl config set-context --current --namespace "+a.namespace+"\n"+commands)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+filepath.Join(a.dir, "kubeconfig"))
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+filepath.Join(a.dir, "kubeconfig"),
+		"PATH="+filepath.Dir(podleaseTool)+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	a.Expect(err).NotTo(HaveOccurred(), "%s\n%s", commands, out)
 }

@@ -12,11 +12,12 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// buildTool builds podlease and returns its path. The spec deletes it.
+// buildTool builds podlease under both names, and returns the path of the plugin. The spec deletes it.
 func buildTool(ctx context.Context) string {
 	GinkgoHelper()
 	path := filepath.Join(GinkgoT().TempDir(), "kubectl-podlease")
 	command(ctx, "go", "build", "-ldflags=-s -w", "-o", path, "../../../cmd/podlease")
+	Expect(os.Symlink(path, filepath.Join(filepath.Dir(path), "podlease"))).To(Succeed())
 	return path
 }
 
