@@ -160,10 +160,12 @@ func (l laboratory) faultOf(ctx context.Context, s scenario) (fault string) {
 
 	toRedis := link.Start(GinkgoTB(), l.redis.Addr())
 	plain := l.start(ctx, s, nil, awaitOthers)
-	guarded := l.start(ctx, s, guardOf(s, toRedis.Addr()), "{ "+listWorkers+"; } >survivors")
+	guarded := l.start(ctx, s, guardOf(s, toRedis.Addr(), "exit"), "{ "+listWorkers+"; } >survivors")
 	guarded.wait("began")
-	// The next holder has another command, so it exits with code 2 if it finds a record.
-	next := l.run(ctx, guarded.dir, append(guardOf(s, l.redis.Addr()), "sh", "-c", "{ "+listWorkers+"; } >beside"))
+	// The next holder has another command, so it exits with code 2 if it finds a record. On a busy machine, it can
+	// lose a short lease too, so it waits for the next one.
+	look := "{ " + listWorkers + "; } >>beside; exit 9" // a failure needs no record
+	next := l.run(ctx, guarded.dir, append(guardOf(s, l.redis.Addr(), "wait"), "sh", "-c", look))
 	if s.disturbance != undisturbed && guarded.wait(s.marker) {
 		pause(ctx, s.delay)
 		guarded.disturb(ctx, s.disturbance, toRedis)
@@ -179,7 +181,7 @@ func (l laboratory) faultOf(ctx context.Context, s scenario) (fault string) {
 		fault = "a run does not end"
 	case plain.Ended().ExitCode() != s.code:
 		fault = "the script alone fails: " + string(plain.read("log"))
-	case nextCode != 0 && !recorded:
+	case nextCode != 9 && !recorded:
 		fault = "the next holder fails: " + next.Output()
 	case len(guarded.read("beside")) > 0:
 		fault = "these processes run beside the next holder: " + string(guarded.read("beside"))
@@ -204,18 +206,19 @@ func (l laboratory) faultOf(ctx context.Context, s scenario) (fault string) {
 }
 
 // guardOf returns the beginning of a command line that runs under the scenario's lock.
-func guardOf(s scenario, redis string) []string {
+func guardOf(s scenario, redis, onLoss string) []string {
 	argv := []string{
 		string(tool), "exec", fmt.Sprint("--lock=script-", s.seed), "--redis=" + redis, "--quarantine=0s",
-		"--on-loss=exit", "--ttl=60s",
+		"--on-loss=" + onLoss,
 	}
-	if s.disturbance == leaseLost { // the term ends while most scripts still work
-		argv = append(argv[:len(argv)-1], shortLease, "--stop-budget=1500ms", "--renew-interval=300ms")
+	lease := []string{"--ttl=60s"}
+	if s.disturbance == leaseLost { // the term ends while many scripts still work
+		lease = []string{shortLease, "--stop-budget=1500ms", "--renew-interval=300ms"}
 	}
 	if s.hasRunID {
 		argv = append(argv, "--run-id=1")
 	}
-	return append(argv, "--")
+	return slices.Concat(argv, lease, []string{"--"})
 }
 
 func (r scriptRun) disturb(ctx context.Context, d disturbance, toRedis *link.Link) {
