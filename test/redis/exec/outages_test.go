@@ -91,7 +91,7 @@ var _ = DescribeTable("A holder whose command leaves a process that hangs ends i
 			flags = follow(s)
 		}
 		old := dir.start("old", lockFiles+`sleep 600 & echo "child $!" >>"$LOG"; echo ready >>"$LOG"
-until [ -e "$LOG.exit" ]; do sleep 0.02; done`, flags...)
+until [ -e "$LOG.exit" ]; do sleep 0.02; done; exit 1`, flags...) // after a success, the process would count as work
 		old.expectReady(ctx)
 		_, noted, _ := strings.Cut(old.readLog(), "child ")
 		var child int
