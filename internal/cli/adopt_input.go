@@ -46,7 +46,8 @@ func parseWorkloadName(args []string) (workloadName, error) {
 
 func (n workloadName) matches(w advice.Workload) bool {
 	sameKind := n.kind.Resource == strings.ToLower(w.Kind)+"s"
-	return n.name == "" || (n.name == w.Name && sameKind)
+	named := n.name == w.Name && sameKind
+	return n.name == "" || named
 }
 
 func (o *adoptOptions) facts(ctx context.Context, flags *settings.Flags, args []string) (f adopt.Facts, err error) {

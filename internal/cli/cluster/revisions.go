@@ -60,11 +60,12 @@ func (c *Cluster) revisionOfOwner(ctx context.Context, pod Candidate, candidates
 			}).Name
 		}
 	case "DaemonSet": // it counts its templates, and only a Pod of the last one shows the revision
-		set, err := c.Metadata.Resource(apps("daemonsets")).Namespace(pod.Namespace).Get(ctx, owner.Name, metav1.GetOptions{})
+		// The API server omits that annotation if a client asks only for the metadata.
+		set, err := c.Object(ctx, apps("daemonsets"), pod.Namespace, owner.Name)
 		if err != nil {
 			return ""
 		}
-		generation := set.Annotations[appsv1.DeprecatedTemplateGeneration]
+		generation := set.GetAnnotations()[appsv1.DeprecatedTemplateGeneration]
 		for _, other := range candidates {
 			if other.Workload == pod.Workload && other.Labels[podview.TemplateGeneration] == generation {
 				return podview.Revision(other.Pod)

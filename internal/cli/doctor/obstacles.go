@@ -72,8 +72,9 @@ func (e *examination) missingPods(context.Context) (success string, err error) {
 				(w.StatefulSet != nil && time.Since(ready) < time.Duration(w.StatefulSet.MinReadySeconds)*time.Second)
 		}
 		if e.lasts(p, w.ID(), !slices.ContainsFunc(pods, holdsUpNext)) {
+			count := fmt.Sprintf("%s %s has %d of its %d Pods", w.Kind, w.ID(), len(pods), w.WantedPods)
 			e.report(p, diagnosis.Warning, "read its events: kubectl describe --namespace "+w.Namespace+" "+w.Target(),
-				"%s", cluster.Joined(fmt.Sprintf("%s %s has %d of its %d Pods", w.Kind, w.ID(), len(pods), w.WantedPods), w.Failure))
+				"%s", cluster.Joined(count, w.Failure))
 		}
 	}
 	return "", nil

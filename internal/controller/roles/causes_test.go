@@ -86,7 +86,7 @@ func TestTheEventAndTheConditionNameTheCause(t *testing.T) {
 }
 
 func TestACauseOutlastsTheTermButNotTheFailure(t *testing.T) {
-	pod := podNamed("new", ofRevision("r2"), able, probed, worksIs(commandOnTrial), activeFor(400*time.Second), inPostStart)
+	pod := podNamed("new", ofRevision("r2"), able, probed, worksIs(commandOnTrial), activeFor(time.Hour), inPostStart)
 	writeFor(t, pod)
 	pod.Labels[annotations.Role] = annotations.RoleStandby
 	pod.Status.Conditions = pod.Status.Conditions[:1]
