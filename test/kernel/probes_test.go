@@ -1,9 +1,11 @@
 package kernel_test
 
 import (
+	"flag"
 	"net"
 	"net/http"
-	"sync"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -57,34 +59,48 @@ func (p *pod) startKubelet() *kubelet {
 	return k
 }
 
-func TestAFloodOfTheProbesPortCostsNoProbeAndNoTerm(t *testing.T) {
-	w := startWorker(t, 0)
-	eventually(t, "the Pod works, and passes a probe", func() bool { return w.HasWorked() && w.kubelet.passed.Load() > 0 })
-	term, failed := w.kubelet.leadership().Term, w.kubelet.failed.Load()
+var floodRates = flag.String("flood", "500", "the requests a second of each flood of the probes' port, with commas")
 
-	var accepted atomic.Int32
-	var flood sync.WaitGroup
-	end := time.Now().Add(12 * time.Second) // more than a TTL
-	for range 4 {
-		flood.Go(func() {
-			w.kubelet.inside(func() { // there, the source is not the kubelet's address
-				for time.Now().Before(end) {
-					if conn, err := net.DialTimeout("tcp", w.kubelet.address, 20*time.Millisecond); err == nil {
-						accepted.Add(1)
-						_, _ = conn.Write([]byte("GET / HTTP/1.0\r\n\r\n"))
-						_ = conn.Close()
-					}
-				}
-			})
+func TestAFloodOfTheProbesPortCostsNoProbeAndNoTerm(t *testing.T) {
+	for rate := range strings.SplitSeq(*floodRates, ",") {
+		t.Run(rate, func(t *testing.T) {
+			w := startWorker(t, 0)
+			k := w.kubelet
+			eventually(t, "the Pod works, and passes a probe", func() bool { return w.HasWorked() && k.passed.Load() > 0 })
+			w.limit(100)
+			defer w.limit(1000) // or the end takes long
+			term, failed := k.leadership().Term, k.failed.Load()
+
+			reached := k.flood(must(strconv.Atoi(rate)))
+			t.Logf("%d requests a second have reached the port", reached)
+			if reached == 0 {
+				t.Error("the flood has not reached the guard")
+			}
+			if n := k.failed.Load() - failed; n > 0 {
+				t.Errorf("%d probes have failed", n)
+			}
+			if now := k.leadership(); now.Term != term {
+				t.Errorf("the term %s is now %+v", term, now)
+			}
 		})
 	}
-	flood.Wait()
+}
 
-	t.Logf("the kernel has accepted %d connections of the flood", accepted.Load())
-	if accepted.Load() == 0 {
-		t.Error("the flood has not reached the guard")
-	}
-	if now := w.kubelet.leadership(); now.Term != term || w.kubelet.failed.Load() > failed {
-		t.Errorf("%d probes have failed, and the term %s is now %+v", w.kubelet.failed.Load()-failed, term, now)
-	}
+// flood sends requests to the probes' port for more than a TTL. It returns the rate that the kernel has
+// accepted.
+func (k *kubelet) flood(perSecond int) (reached int) {
+	const seconds = 12
+	accepted := 0
+	k.inside(func() { // there, the source is not the kubelet's address
+		start := time.Now()
+		for n := 0; time.Since(start) < seconds*time.Second; n++ {
+			time.Sleep(time.Until(start.Add(time.Duration(n) * time.Second / time.Duration(perSecond))))
+			if conn, err := net.DialTimeout("tcp", k.address, 20*time.Millisecond); err == nil {
+				accepted++
+				_, _ = conn.Write([]byte("GET / HTTP/1.0\r\n\r\n"))
+				_ = conn.Close()
+			}
+		}
+	})
+	return accepted / seconds
 }
