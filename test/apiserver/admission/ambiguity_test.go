@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"regexp"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -11,7 +12,15 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-func refusal(pattern string) OmegaMatcher { return MatchError(MatchRegexp("denied.*" + pattern)) }
+var laterRemedy = regexp.MustCompile(`\n  \d+\. `)
+
+// refusal joins each problem with its numbered remedies, so that one pattern fits a refusal and its warning.
+func refusal(pattern string) OmegaMatcher {
+	asWarnings := func(err error) string {
+		return laterRemedy.ReplaceAllString(strings.ReplaceAll(err.Error(), "\n  1. ", ": "), "; or ")
+	}
+	return And(HaveOccurred(), WithTransform(asWarnings, MatchRegexp("denied(?s:.*)"+pattern)))
+}
 
 const (
 	restored      = "labels: {velero.io/restore-name: monday}"
@@ -127,7 +136,7 @@ var _ = DescribeTable("An ambiguous workload is refused, unless it is cured, rec
 		worker("StatefulSet").spec(ownClaims).keys("accept: volume/data"),
 		worker("StatefulSet").spec(ownClaims).keys("mode: ask")),
 	Entry("a preStop hook, even for one replica", nil, single.app(saves),
-		"hook/preStop-each-term: .* again in the same Pod.* let the command undo",
+		"again in the same Pod.* add hook/preStop-each-term to podlease.io/accept.* accept hook/preStop,",
 		worker("Deployment").app(saves).keys("accept: hook/preStop-each-term"),
 		worker("DaemonSet").app("lifecycle: {postStart: {httpGet: {port: 80}}}"),
 		worker("Deployment").app(saves).keys("accept: 'volume/data, hook/preStop'"),

@@ -205,5 +205,5 @@ var _ = DescribeTable("The manual's steps work for stored parts that are not acc
 	Entry("with two replicas", worker("Deployment")),
 	Entry("with standbys", worker("Deployment").spec("replicas: 1").keys("standbys: '1'")),
 	Entry("with readiness gating", gated(worker("Deployment"))),
-	Entry("with a server whose peer port is closed", httpServer),
+	Entry("with a server whose peer port is closed", worker("Deployment").keys("mode: server", "forward: tcp-8080")),
 )
