@@ -106,8 +106,10 @@ func (l laboratory) start(ctx context.Context, s scenario, wrapper []string, las
 	Expect(os.WriteFile(dir.file("input"), []byte("one\ntwo\n"), 0o600)).To(Succeed())
 	Expect(syscall.Mkfifo(dir.file("silent"), 0o600)).To(Succeed())
 
-	first := fmt.Sprintf("exec 2>>log; (cd files; exec %s; cd ..; exec env --default-signal \"$@\"); code=$?\n%s\nexit $code",
-		s.wholeLine, last)
+	first := fmt.Sprintf(`exec 2>>log
+		(cd files; exec %s; cd ..; exec env --default-signal "$@"); code=$?
+		%s
+		exit $code`, s.wholeLine, last)
 	return scriptRun{
 		l.run(ctx, dir, slices.Concat(l.namespace, []string{"bash", "-c", first, "bash"}, wrapper,
 			[]string{"bash", "-c", s.script})), dir,
