@@ -153,9 +153,15 @@ func (r Request) endPreference(ctx context.Context, standbys pods) {
 
 // await waits for the next holder, and reports it.
 func (r Request) await(ctx context.Context, before pods) error {
-	const newTerm = "the role cannot move, because the lock has no other Pod: pod %v begins a new term after a pause"
+	const cannotMove = "the role cannot move, because the lock has no other Pod"
+	const newTerm = cannotMove + ": pod %v begins a new term after a pause"
 	former := before.filter(pod.IsActive)
-	if before.hasNoStandby() && !former[0].MayShareLock() {
+	isAlone := before.hasNoStandby() && !former[0].MayShareLock()
+	switch {
+	case isAlone && podview.ExitsOnLoss(former[0].Pod):
+		r.Printf(cannotMove)
+		return nil
+	case isAlone:
 		r.Printf(newTerm, former)
 		return nil
 	}
