@@ -57,6 +57,10 @@ func mainEvents(t *testing.T) (all []event) {
 		{"forward-long-rollout", "Rollout of a server with requests of 6 s (without podlease, both replicas serve)"},
 		{"forward-number-start", "Deletion of a server that starts in 3 s, with a number as targetPort"},
 		{"forward-evict-one", "Eviction of a server's only Pod, whose app starts in 20 s"},
+		{"gated-step-down", "Step-down with readiness gating (without podlease, the only Pod is deleted)"},
+		{"gated-delete", "Deletion with readiness gating (without podlease, one replica)"},
+		{"gated-rollout", "Rollout with readiness gating (without podlease, one replica with Recreate)"},
+		{"gated-rollout-no-min-ready", "That gated rollout without minReadySeconds"},
 		{"trial-startup-probe", "A new version of a server never listens (startup probe of 20 s)"},
 	} {
 		all = append(all, event{row.title, sideBySide(t, row.name)})
