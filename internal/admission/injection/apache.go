@@ -2,15 +2,25 @@ package injection
 
 import (
 	"regexp"
-	"slices"
+	"strings"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
-// apacheProgram finds Apache's httpd in a word of a command, which may be a shell's script. It also
-// knows the programs that start httpd in the images of Docker, Red Hat and Bitnami.
-var apacheProgram = regexp.MustCompile(
-	`(^|[\s/;&|('"])((apache2|httpd)(-foreground)?|apache2?ctl|run-httpd|apache/run\.sh)($|[\s;&|)'"])`)
+// Patterns for a command line, which may contain a shell's script.
+const (
+	wordStart = `(^|[\s/;&|('"])`
+	wordEnd   = `($|[\s;&|)'"])`
+	// commandStart ends before the name of a program. In a line, -- and -c end the words of a wrapper.
+	commandStart = `(^|[\n;&|(]|\bexec |\s-- |\s-\w*c )\s*['"]?(/\S*/)?`
+	// starters are the programs that start httpd in the images of Docker, Red Hat and Bitnami.
+	starters = `((apache2|httpd)-foreground|apache2?ctl|run-httpd|apache/run\.sh)`
+	// httpd also names hosts and folders, so it counts only as a program, or before its own arguments.
+	httpd = `(apache2|httpd)`
+)
+
+var apacheProgram = regexp.MustCompile(wordStart + starters + wordEnd + "|" + commandStart + httpd + wordEnd + "|" +
+	wordStart + httpd + `['"]? +(-[DXkf]|start\b)`)
 
 // portsViaLoopback names the forwarded ports at which the app must see two different addresses. Apache's
 // "Require local" admits a client that has the server's address, as each client of the forwarder would.
@@ -21,7 +31,8 @@ func (i *injector) portsViaLoopback() (names []string) {
 	if i.App == nil || i.redirect.container != "" {
 		return nil
 	}
-	if !slices.ContainsFunc(slices.Concat(i.App.Command, i.App.Args), apacheProgram.MatchString) {
+	// An entrypoint usually runs its arguments, so those begin a line of their own.
+	if !apacheProgram.MatchString(strings.Join(i.App.Command, " ") + "\n" + strings.Join(i.App.Args, " ")) {
 		return nil
 	}
 	for _, r := range i.Routes {
