@@ -27,6 +27,27 @@ func TestHarmHasAName(t *testing.T) {
 	})
 }
 
+// The webhook refuses the first standby if that cuts a client off.
+func TestAHarmfulStandbyIsRefused(t *testing.T) {
+	t.Parallel()
+	exceptions := slices.Concat(guesses, onlyWarned, refusedEarlier)
+	search{cases: 150, exceptions: exceptions, needs: []string{"harmful"}}.run(t, func(t *trial) {
+		s := generate(t).withMode(t)
+		s.replicas = "1"
+		one := s.build()
+		two := one.clone()
+		two.replicas = 2
+		harms := two.harmsSince(one.failures(false), true)
+		if len(harms) == 0 || s.kind == "DaemonSet" {
+			return
+		}
+		t.meet("harmful")
+		if v, h := one.review(two, false), harms[0]; v.refusal == "" {
+			t.fail("accepted, although "+string(h.why), "the %s clients of Service %s\n%s", h.purpose, h.service, v.warnings)
+		}
+	})
+}
+
 // A refusal for a policy needs a port that the forwarder lacks.
 func TestAPolicyRefusesOnlyWhatTheModeMakesWorse(t *testing.T) {
 	t.Parallel()

@@ -66,7 +66,7 @@ var instructions = map[*regexp.Regexp]func(o *owner, found []string){
 	regexp.MustCompile(`maxUnavailable: (\d+)`): func(o *owner, found []string) {
 		o.strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxUnavailable: new(intstr.Parse(found[1]))}
 	},
-	regexp.MustCompile(`add podlease.io/role: active to its selector`): func(o *owner, _ []string) {
+	regexp.MustCompile(`add podlease.io/role: active to the Service's selector`): func(o *owner, _ []string) {
 		o.world.service(o.service).Spec.Selector[roleLabel] = "active"
 	},
 	regexp.MustCompile(`create its Service, with podlease.io/role: active in`): func(o *owner, _ []string) {

@@ -41,6 +41,6 @@ func TestMetricsPortInAServersServiceNeedsNoRole(t *testing.T) {
 		s.Ports = append(s.Ports, metrics)
 		expectFinding(t, d, c)
 		s.Ports = append(s.Ports, corev1.ServicePort{Port: 1883})
-		expectFinding(t, d, c, "add podlease.io/role: active to its selector")
+		expectFinding(t, d, c, "add podlease.io/role: active to the Service's selector")
 	}
 }

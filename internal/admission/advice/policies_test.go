@@ -76,6 +76,12 @@ func TestClientsNeedThePortToWhichTheirServiceLeads(t *testing.T) {
 	}
 }
 
+func aboutClients(w advice.Workload, c advice.Cluster) []advice.Finding {
+	return slices.DeleteFunc(w.Findings(c, advice.Adopt), func(f advice.Finding) bool {
+		return f.Kind == podplan.PeerPortClosed
+	})
+}
+
 func TestPolicyThatOmitsAPortIsNamed(t *testing.T) {
 	in := func(client, port string) string {
 		return fmt.Sprintf("{ingress: [{from: [{podSelector: {matchLabels: {app: %s}}}], ports: [{port: %s}]}]}",
@@ -106,7 +112,7 @@ func TestPolicyThatOmitsAPortIsNamed(t *testing.T) {
 		"egress by name":    {"http", []string{fmt.Sprintf(out, "http")}, omits, "Cilium before 1.20"},
 	} {
 		w, _ := advice.AsWorkload(wrappedServer())
-		got := w.Findings(withPolicies(t, serviceTo(c.target), c.policies...), advice.Doctor) // it omits the peer ports
+		got := aboutClients(w, withPolicies(t, serviceTo(c.target), c.policies...))
 		switch {
 		case c.kind == "" && len(got) == 0:
 		case len(got) != 1 || got[0].Kind != c.kind || !strings.Contains(got[0].String(), c.text):
@@ -130,7 +136,7 @@ func TestFindingPromisesOnlyAPolicyThatAdoptPrints(t *testing.T) {
 		cluster := withPolicies(t, serviceTo(c.target), c.policy)
 		cluster.Policies[0].Namespace = c.namespace
 		w, _ := advice.AsWorkload(wrappedServer())
-		got := w.Findings(cluster, advice.Doctor)
+		got := aboutClients(w, cluster)
 		if len(got) != 1 || !strings.HasSuffix(got[0].Remedies[0].Text, c.remedy) {
 			t.Errorf("%s: findings %q, want one that ends with %q", name, got, c.remedy)
 		}

@@ -32,7 +32,8 @@ func (w Workload) Refusal(findings []Finding) string {
 	}
 
 	var lines []string
-	for _, f := range slices.Concat(others[:min(len(others), mostOtherRefusals)], parts[:min(len(parts), mostRefusedParts)]) {
+	shown := slices.Concat(others[:min(len(others), mostOtherRefusals)], parts[:min(len(parts), mostRefusedParts)])
+	for _, f := range shown {
 		lines = append(lines, f.Problem)
 		for n, r := range f.withAccept() {
 			line := fmt.Sprintf("  %d. %s", n+1, r.Text)

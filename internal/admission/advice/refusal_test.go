@@ -23,7 +23,7 @@ func TestARefusalNumbersItsRemedies(t *testing.T) {
 		`with podlease.io/mode: "worker", standbys refuse the clients that Service a sends to them`,
 		"  1. unless only Prometheus connects, set podlease.io/mode: server "+
 			"(cost: the app sees a Pod's address in place of its client's)",
-		"  2. add podlease.io/role: active to its selector (cost: clients fail for a moment in each hand-over)",
+		"  2. add podlease.io/role: active to the Service's selector (cost: clients fail for a moment in each hand-over)",
 		"  3. add service/a to podlease.io/accept, if a standby with this part does no harm "+
 			"(cost: podlease no longer checks it)",
 		"to accept these parts, write under spec.template.metadata.annotations:",

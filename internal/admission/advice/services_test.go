@@ -206,7 +206,7 @@ func TestARefusalFirstOffersWhatKeepsTheClients(t *testing.T) {
 	const (
 		server   = "unless only Prometheus connects, set podlease.io/mode: server"
 		gating   = `use readiness gating: the mode "worker" with podlease.io/readiness: active`
-		selector = "add podlease.io/role: active to its selector"
+		selector = "add podlease.io/role: active to the Service's selector"
 		empties  = selector + ", which empties the Service until a Pod with podlease is active"
 		oneFirst = empties + ", so first add the mode to one replica without a standby"
 	)

@@ -66,6 +66,9 @@ func (e *examination) review(w advice.Workload, members []cluster.Member, facts 
 	}
 	findings := advice.CheckOffline(w, facts, advice.Doctor).Findings
 	for _, f := range findings {
+		if f.Kind == podplan.PeerPortClosed && len(pods) > 0 { // peerPorts knows more about them, such as their addresses
+			continue
+		}
 		// Most users cannot read the installation's times, with which the workload's own may be right.
 		if f.Severity == advice.Refusal && facts.Installed == nil && w.SetsTimes() {
 			f.Severity = advice.Suspicion

@@ -126,7 +126,7 @@ var _ = It("The mode for running Pods is refused for a part, but not for a Servi
 	s := among(ctx, front("", ""), plain)
 	Expect(s.put(worker("StatefulSet"))).To(refusalOf("service/front", "Service front sends"))
 	Expect(s.put(plain.keys("mode: worker"))).To(Succeed())
-	Expect(s.warnings.String()).To(ContainSubstring("add podlease.io/role: active to its selector"))
+	Expect(s.warnings.String()).To(ContainSubstring("add podlease.io/role: active to the Service's selector"))
 	Expect(s.put(roleFront)).To(Succeed())
 	Expect(s.put(worker("StatefulSet"))).To(Succeed())
 })

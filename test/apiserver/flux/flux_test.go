@@ -13,7 +13,9 @@ import (
 	"github.com/fluxcd/pkg/ssa"
 	"github.com/fluxcd/pkg/ssa/utils"
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/podlease/podlease/internal/testkit/child"
@@ -45,10 +47,8 @@ metadata: {namespace: default, name: %s}
 spec: {selector: {app: %[1]s, %s}, ports: [{port: 8080, protocol: %s}]}
 `
 
-// monitored is a new namespace, whose policy admits only monitoring.
+// monitored is the policy of a namespace that admits only monitoring.
 const monitored = `---
-{apiVersion: v1, kind: Namespace, metadata: {name: shop}}
----
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {namespace: shop, name: monitoring}
@@ -113,6 +113,7 @@ func TestFluxAppliesOnlyARightCommit(t *testing.T) {
 	})
 	t.Run("a commit creates a server and its policy in a namespace that admits only monitoring", func(t *testing.T) {
 		g := NewWithT(t)
+		g.Expect(objects.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})).To(Succeed())
 		g.Expect(apply(monitored)).To(Succeed())
 		server := strings.ReplaceAll(commit("web", "TCP", 2, "podlease.io/mode: server", ""), "default", "shop")
 
