@@ -48,11 +48,11 @@ func TestFiguresFollowFromTheDefaults(t *testing.T) {
 	stop := term.Until(active, l.StopBudget).Schedule()
 	for page, times := range map[string][]time.Duration{
 		"README.md": {l.TTL},
-		"test/docs/faults.md": {
+		"docs/reference/faults.md": {
 			l.TTL, l.TTL - l.RenewInterval, active, active - l.RenewInterval, l.StopBudget, l.Quarantine, 3 * l.RenewInterval,
+			l.RenewInterval + l.NodeTimeout,
 		},
-		"docs/reference/faults.md": {l.RenewInterval + l.NodeTimeout},
-		"docs/timeline.md":         {l.TTL - l.RenewInterval, stop.Signal, stop.Kill, deadline, stop.Reset - active},
+		"docs/timeline.md": {l.TTL - l.RenewInterval, stop.Signal, stop.Kill, deadline, stop.Reset - active},
 	} {
 		for _, want := range times {
 			expectFigure(t, page, seconds(want))
