@@ -58,7 +58,7 @@ func newCandidate(pod *corev1.Pod) Candidate {
 	c := Candidate{Pod: pod, Workload: pod.Namespace + "/" + podview.WorkloadName(pod)}
 	c.Sidecar = cmp.Or(podview.Named(pod.Spec.InitContainers, podview.ContainerName),
 		podview.Named(pod.Spec.Containers, podview.ContainerName))
-	c.Lock = cmp.Or(pod.Annotations[annotations.Lock], c.flag("lock"), c.Workload)
+	c.Lock = cmp.Or(podview.LockName(pod), c.Workload)
 	return c
 }
 

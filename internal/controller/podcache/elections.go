@@ -16,9 +16,9 @@ import (
 type Election struct{ Namespace, Lock, Quorum string }
 
 // ElectionOf returns false for a Pod without a readable podlease.io/status.
-func ElectionOf(pod client.Object) (Election, bool) {
-	s, ok := podview.ReadStatus(pod.GetAnnotations())
-	return Election{pod.GetNamespace(), s.Lock, s.Quorum}, ok
+func ElectionOf(pod *corev1.Pod) (Election, bool) {
+	s, ok := podview.ReadStatus(pod.Annotations)
+	return Election{pod.Namespace, podview.LockName(pod), s.Quorum}, ok
 }
 
 // Indexes of the cached Pods.
@@ -31,8 +31,10 @@ const (
 func IndexPods(ctx context.Context, indexer client.FieldIndexer) error {
 	return errors.Join(
 		indexer.IndexField(ctx, &corev1.Pod{}, lockIndex, func(o client.Object) []string {
-			e, _ := ElectionOf(o)
-			return []string{e.Lock}
+			if pod, ok := o.(*corev1.Pod); ok {
+				return []string{podview.LockName(pod)}
+			}
+			return nil
 		}),
 		indexer.IndexField(ctx, &corev1.Pod{}, nodeIndex, func(o client.Object) []string {
 			if pod, ok := o.(*corev1.Pod); ok {

@@ -17,7 +17,8 @@ type Lock struct {
 	Namespace, Name string
 }
 
-// LockOf reads the sidecar's flag, because users can change the annotations of a running Pod.
+// LockOf returns the lock for which the Pod's sidecar contends. Unlike [podview.LockName], it gives no
+// name to a Pod that has lost its sidecar, because no lease stops that Pod.
 func LockOf(pod *corev1.Pod) Lock {
 	name := podview.Flag(pod, "lock")
 	if strings.HasPrefix(name, annotations.SharedLocks) {

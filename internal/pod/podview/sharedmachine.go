@@ -43,8 +43,7 @@ func FindSharedMachine(pods []*corev1.Pod, roleLabel string) (s SharedMachine, f
 
 // MayShareLock reports whether the Pod is set up for candidates in other clusters or namespaces.
 func MayShareLock(pod *corev1.Pod) bool {
-	return Flag(pod, "cluster-name") != "" || strings.HasPrefix(Flag(pod, "lock"), annotations.SharedLocks) ||
-		strings.HasPrefix(pod.Annotations[annotations.Lock], annotations.SharedLocks)
+	return Flag(pod, "cluster-name") != "" || strings.HasPrefix(LockName(pod), annotations.SharedLocks)
 }
 
 // Found says what is wrong.
