@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"iter"
-	"path"
 
-	"github.com/podlease/podlease/internal/lease/naming"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
@@ -39,8 +37,7 @@ func (m Member) HasIdentity(identity string) bool {
 	if m.Answered() {
 		return identity == m.Answer.Identity
 	}
-	injected := naming.WithCluster(path.Join(m.flag("cluster-name"), m.ID()), podview.ClusterID(m.Pod))
-	return identity == m.flag("identity") || identity == injected
+	return podview.HasIdentity(m.Pod, identity)
 }
 
 // ByLock yields the members of each lock. They must be in the order of [Cluster.Candidates].
