@@ -39,7 +39,8 @@ func Accepted(given map[string]string) []string { return partNames(given[annotat
 
 // Accepts reports whether one of the names accepts a part.
 func Accepts(names []string, part string) bool {
-	return slices.Contains(names, part) || part == PreStopEachTerm && slices.Contains(names, PreStopByKubelet)
+	byOtherName := part == PreStopEachTerm && slices.Contains(names, PreStopByKubelet)
+	return slices.Contains(names, part) || byOtherName
 }
 
 func partNames(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
