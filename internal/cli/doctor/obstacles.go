@@ -68,8 +68,9 @@ func (e *examination) missingPods(context.Context) (success string, err error) {
 		}
 		holdsUpNext := func(m cluster.Member) bool {
 			ready := podview.Condition(m.Pod, corev1.PodReady).LastTransitionTime.Time
-			return !m.IsOverdue() ||
-				(w.StatefulSet != nil && time.Since(ready) < time.Duration(w.StatefulSet.MinReadySeconds)*time.Second)
+			withinMinReady := w.StatefulSet != nil &&
+				time.Since(ready) < time.Duration(w.StatefulSet.MinReadySeconds)*time.Second
+			return !m.IsOverdue() || withinMinReady
 		}
 		if e.lasts(p, w.ID(), !slices.ContainsFunc(pods, holdsUpNext)) {
 			count := fmt.Sprintf("%s %s has %d of its %d Pods", w.Kind, w.ID(), len(pods), w.WantedPods)
