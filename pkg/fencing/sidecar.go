@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
-	"github.com/podlease/podlease/internal/pod/variables"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/variables"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 )
 
 // The sidecar's addresses in each Pod.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/podlease/podlease/internal/candidate"
 	"github.com/podlease/podlease/internal/exec/guard"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 )
 
 // This file has the app's hooks, the kubelet's call of preStop, and their rules. A hook ignores SIGTERM.

@@ -8,10 +8,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/lease/variables"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 	"github.com/podlease/podlease/internal/pod/probe"
-	"github.com/podlease/podlease/internal/pod/variables"
 	"github.com/podlease/podlease/internal/testkit/stored"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/lease/variables"
 	"github.com/podlease/podlease/internal/pod/podview"
-	"github.com/podlease/podlease/internal/pod/variables"
 )
 
 // warnAboutGODEBUG finds a GODEBUG that can end podlease exec or its probes. It is no blocker: the Go

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/podlease/podlease/internal/cli/progress"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 )
 
 // listOf reads "identity: holder start end cause, …", with times in seconds. A minus before the

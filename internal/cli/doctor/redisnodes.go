@@ -12,7 +12,7 @@ import (
 
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 )
 
 // redisNodes checks the Redis nodes as the sidecars see them.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 )
 
 // running reports whether a command runs in this container, and for how long.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/internal/pod/probe"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
 )
 
 // sidecarTimeout limits each request of a probe to the sidecar. The kubelet allows a wrapped probe

@@ -5,7 +5,7 @@ package guard
 import (
 	"context"
 
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 )
 
 // Reporter sends the keeper's reports to the sidecar, on one start of a command. The zero value

@@ -18,7 +18,7 @@ import (
 	"github.com/podlease/podlease/internal/exec/guard"
 	"github.com/podlease/podlease/internal/exec/stopping"
 	"github.com/podlease/podlease/internal/lease/cause"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 

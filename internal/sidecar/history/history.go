@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/lease/cause"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/podlease/podlease/internal/base/connlimit"
 	"github.com/podlease/podlease/internal/lease/cause"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 

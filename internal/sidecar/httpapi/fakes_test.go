@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 

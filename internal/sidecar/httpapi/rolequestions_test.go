@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/cmdline/settings"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/internal/lease/timing"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/internal/sidecar/config"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/podlease/podlease/internal/base/logging"
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/cmdline/settings"
-	"github.com/podlease/podlease/internal/pod/variables"
+	"github.com/podlease/podlease/internal/lease/variables"
 	"github.com/podlease/podlease/internal/sidecar/config"
 	"github.com/podlease/podlease/internal/sidecar/httpapi"
 	"github.com/podlease/podlease/internal/sidecar/service"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/podlease/podlease/internal/lease/permits"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/pkg/election"
 )
 

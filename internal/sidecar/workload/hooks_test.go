@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/podlease/podlease/internal/lease/permits"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/internal/sidecar/workload"
 	"github.com/podlease/podlease/pkg/election"
 )

@@ -11,8 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/podlease/podlease/internal/lease/sidecarclient"
 	"github.com/podlease/podlease/internal/pod/annotations"
-	"github.com/podlease/podlease/internal/pod/sidecarclient"
 	"github.com/podlease/podlease/internal/testkit/kubetest"
 	"github.com/podlease/podlease/pkg/election"
 )

@@ -3,7 +3,7 @@ package variables_test
 import (
 	"testing"
 
-	"github.com/podlease/podlease/internal/pod/variables"
+	"github.com/podlease/podlease/internal/lease/variables"
 )
 
 func TestDecodeReadsEncodedAndTypedValues(t *testing.T) {
