@@ -65,7 +65,8 @@ func (w world) plan(wish adopt.Wish) adopt.Plan {
 	for _, p := range w.policies {
 		objects = append(objects, p)
 	}
-	return adopt.Decide(adopt.Facts{Workload: objects[0], Beside: objects, Minor: 34, Image: []adopt.ImageConfig{{}}}, wish)
+	facts := adopt.Facts{Workload: objects[0], Beside: objects, Minor: 34, Image: []adopt.ImageConfig{{}}}
+	return adopt.Decide(facts, wish)
 }
 
 // follow runs the commands of adopt's steps.

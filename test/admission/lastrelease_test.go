@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	newRefusals = flag.Bool("new-refusals", false, "print the set-ups that the last release accepts, and this code refuses")
-	answering   = flag.Bool("answer", false, "read choices from standard input, and print whether the webhook accepts each")
+	newRefusals = flag.Bool("new-refusals", false, "print the set-ups that only the last release accepts")
+	answering   = flag.Bool("answer", false, "read choices, and print whether the webhook accepts each")
 )
 
 // anyWorkload draws a new workload, sometimes with a long script.

@@ -36,7 +36,8 @@ func TestTheRefusalForAHookHasItsNamesOnlyAsRemedies(t *testing.T) {
 	d.Spec.Template.Annotations = map[string]string{"podlease.io/mode": "worker"}
 	app := &d.Spec.Template.Spec.Containers[0]
 	app.Command = []string{"/app"}
-	app.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: []string{"/save"}}}}
+	saves := &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: []string{"/save"}}}
+	app.Lifecycle = &corev1.Lifecycle{PreStop: saves}
 	w, _ := advice.AsWorkload(d)
 	expectRefusal(t, w, shape{}.refusals(t, advice.Workload{}, w),
 		"the app has a preStop hook, and podlease does not know whether the app can start again in the same Pod after it",

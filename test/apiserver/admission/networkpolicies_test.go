@@ -20,7 +20,8 @@ var _ = Describe("A server behind a NetworkPolicy", func() {
 
 	It("is refused until the policy opens the ports that the refusal names", func(ctx SpecContext) {
 		s := among(ctx, byName, onlyTheApp)
-		Expect(s.put(httpServer)).To(And(refusal("open port 28442 for ingress from the clients of port 8080"), refusal(peers)))
+		Expect(s.put(httpServer)).To(
+			And(refusal("open port 28442 for ingress from the clients of port 8080"), refusal(peers)))
 
 		Expect(s.put(networkPolicy("ingress: [{ports: [{port: 28442}]}, " +
 			"{from: [{podSelector: {}}], ports: [{port: 29442}]}]"))).To(Succeed())

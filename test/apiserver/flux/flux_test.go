@@ -79,7 +79,8 @@ func commit(name, protocol string, replicas int, annotations, selector string) s
 
 func TestFluxAppliesOnlyARightCommit(t *testing.T) {
 	objects := install(t)
-	flux := ssa.NewResourceManager(objects, nil, ssa.Owner{Field: "kustomize-controller", Group: "kustomize.toolkit.fluxcd.io"})
+	owner := ssa.Owner{Field: "kustomize-controller", Group: "kustomize.toolkit.fluxcd.io"}
+	flux := ssa.NewResourceManager(objects, nil, owner)
 	apply := func(commit string) error {
 		parsed, err := utils.ReadObjects(strings.NewReader(commit))
 		if err == nil {
