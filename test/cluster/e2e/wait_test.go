@@ -185,7 +185,8 @@ func pipelineWith(helm string) func(*app) {
 		a.write("pipeline", a.recipe("A pipeline", "sh"))
 		pipeline := func(values string, code int) {
 			a.write("values.yaml", "gated: true\n"+values)
-			a.shell(fmt.Sprintf("cd %s; helm() { %s \"$@\"; }; code=0; (set +e; . ./pipeline) || code=$?; test $code = %d",
+			// A subshell before || would ignore the script's set -e.
+			a.shell(fmt.Sprintf("cd %s; helm() { %s \"$@\"; }; set +e; (. ./pipeline); test $? = %d",
 				a.dir, program, code))
 		}
 
