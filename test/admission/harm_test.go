@@ -68,7 +68,8 @@ func TestAPolicyRefusesOnlyWhatTheModeMakesWorse(t *testing.T) {
 			newlyClosed = newlyClosed || (why == portClosed && before[u] == "")
 		}
 		admitsNobody := s.policy == "" && s.namespacePolicy == "deny-all"
-		if admitsNobody || !(peersClosed || newlyClosed) {
+		madeWorse := peersClosed || newlyClosed
+		if admitsNobody || !madeWorse {
 			t.fail("the refusal is needless", "%s", v.refusal)
 		}
 	})
