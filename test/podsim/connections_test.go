@@ -64,7 +64,8 @@ func (x *connection) send() {
 		return
 	}
 	h := p.takeHiccup(x.request.URL.Path)
-	if x.server = p.sidecar; !x.server.lives() || h.fails || p.refuses > 0 && p.chance(70) {
+	refusedByChance := func() bool { return p.refuses > 0 && p.chance(70) } // each call draws a number
+	if x.server = p.sidecar; !x.server.lives() || h.fails || refusedByChance() {
 		x.arrive(func() { close(x.response) })
 		return
 	}
@@ -204,7 +205,8 @@ func (p *pod) setHiccup(path string) {
 // takeHiccup returns the zero value for most requests.
 func (p *pod) takeHiccup(path string) hiccup {
 	h := p.hiccup
-	if h == nil || h.path != "" && h.path != path || p.now < p.hiccupAt+hiccupGap {
+	ofOtherPath := h != nil && h.path != "" && h.path != path
+	if h == nil || ofOtherPath || p.now < p.hiccupAt+hiccupGap {
 		return hiccup{}
 	}
 	p.note("a hiccup hits %s: %+v", path, *h)

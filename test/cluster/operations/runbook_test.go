@@ -83,7 +83,9 @@ func (r *run) takePodleaseOut(w workload) (strategy string) {
 func (r *run) bringPodleaseBack(w workload, strategy string) {
 	const ofService, ofStrategy = 1, 3
 	for i, commands := range r.runbook("Bring podlease back", 5) {
-		if i == ofStrategy && w.StatefulSet || i == ofService && !w.selectsRole() {
+		lacksStrategy := i == ofStrategy && w.StatefulSet
+		lacksSelector := i == ofService && !w.selectsRole()
+		if lacksStrategy || lacksSelector {
 			continue
 		}
 		if w.StatefulSet { // the edit that the page asks for
