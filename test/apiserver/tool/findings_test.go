@@ -103,7 +103,7 @@ var _ = Describe("The findings of podlease doctor", func() {
 		createObject(ctx, ns, core, "services", "{selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}")
 		createObject(ctx, ns, networking, "networkpolicies",
 			"{podSelector: {}, ingress: [{ports: [{port: http}, {port: 28442}, {port: 29442}]}]}")
-		closed := says("warning", "no NetworkPolicy allows port 8080, to which Service web leads", "at port 8080",
+		closed := says("warning", "no NetworkPolicy allows port 8080, to which Service web leads", "open port 8080",
 			"client-port-closed")
 		pod{ns, "web", "web-a", "active", answersAs("active", ""), func(p *corev1.Pod) {
 			p.Labels["app"], p.Annotations["podlease.io/mode"] = "web", "server"

@@ -102,11 +102,16 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 		Expect(tool(ctx, "status")).To(And(ContainSubstring("unknown"), Not(ContainSubstring("no Pod is active"))))
 	})
 
-	It("makes doctor find closed peer ports", func(ctx context.Context) {
-		w := start(ctx, true, documentedPolicy(ctx, firstPeerPort))
+	It("makes doctor and the webhook find closed peer ports", func(ctx context.Context) {
+		w := start(ctx, true, documentedPolicy(ctx))
 		rolledOut(ctx, shop, orders)
 		w.works(ctx)
+		apply(ctx, shop, documentedPolicy(ctx, firstPeerPort))
 		Eventually(ctx, tool).WithArguments("doctor").Should(ContainSubstring("peer-port-closed"))
+
+		twin := strings.Replace(w.manifests(), "name: orders", "name: twin", 1)
+		Expect(testcluster.Run(ctx, twin, "kubectl", "apply", "--namespace", shop, "--filename=-")).Error().
+			To(MatchError(ContainSubstring("open port 29442 for ingress")))
 	})
 
 	It("moves a running workload to TLS, and then closes the port without it", func(ctx context.Context) {
