@@ -26,13 +26,14 @@ func TestStories(t *testing.T) {
 		{"an evicted run is repeated", cron, evictedRun},
 		{"an evicted run of a single CronJob is repeated", alone, evictedRun},
 		{"a cordon spares the holder while the standby is dead", server, cordonBesideDeadStandby},
-		{"a worker outlasts a cordon, and a drain still ends", worker, cordonAndThenDrain},
 		{"a dead holder leaves the Service of a gated workload", gated, deadGatedHolder},
 		{"a standby that dies with the leader leaves the Service", server, standbyDiesWithLeader},
 		{"a holder without a kubelet hands over", worker, holderWithoutKubelet},
 		{"a holder without a Pod object hands over", worker, holderWithoutObject},
 		{"a partition fails no good release", slow, partitionInTrial},
 		{"a batch preempts no Redis Pod", worker, batchFillsCluster},
+		// A drain moves a Redis Pod, whose quarantine would delay the fail-over of a story above.
+		{"a worker outlasts a cordon, and a drain still ends", worker, cordonAndThenDrain},
 		{"the quorum survives a death after drains", worker, deathAfterDrains},
 	} {
 		t.Run(s.name, func(t *testing.T) {
