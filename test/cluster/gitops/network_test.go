@@ -110,8 +110,8 @@ var _ = Describe("A namespace that denies all traffic", Label("network"), Ordere
 		Eventually(ctx, tool).WithArguments("doctor").Should(ContainSubstring("peer-port-closed"))
 
 		twin := strings.Replace(w.manifests(), "name: orders", "name: twin", 1)
-		Expect(testcluster.Run(ctx, twin, "kubectl", "apply", "--namespace", shop, "--filename=-")).Error().
-			To(MatchError(ContainSubstring("open port 29442 for ingress")))
+		_, err := testcluster.Run(ctx, twin, "kubectl", "apply", "--namespace", shop, "--filename=-")
+		Expect(err).To(MatchError(ContainSubstring("open port 29442 for ingress")))
 	})
 
 	It("moves a running workload to TLS, and then closes the port without it", func(ctx context.Context) {
