@@ -37,6 +37,18 @@ func (i Identity) Is(namespace, pod, clusterID string) bool {
 	return path.Base(i.Place) == namespace && i.Pod == pod && i.ClusterID == clusterID
 }
 
+// HolderPod returns the name of the holder's Pod, as the candidate with the identity own may use it. It is
+// empty unless the holder has that candidate's cluster and namespace: elsewhere, the name means another Pod.
+func HolderPod(holder, own string) string {
+	h, o := ParseIdentity(holder), ParseIdentity(own)
+	samePlace := h.Place != "" && h.Place == o.Place
+	otherCluster := h.ClusterID != "" && h.ClusterID != o.ClusterID
+	if !samePlace || otherCluster {
+		return ""
+	}
+	return h.Pod
+}
+
 // DefaultIdentity returns the candidate's Pod if both names are known, or else the host name. It is
 // empty if the host has no name.
 func DefaultIdentity(namespace, pod string) string {

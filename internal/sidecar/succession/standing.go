@@ -19,6 +19,7 @@ import (
 type facts struct {
 	pod            orders
 	term           string // empty unless the candidate is active
+	identity       string // of this candidate
 	holder         string // the identity of the holder; empty without one
 	otherHolder    bool
 	contends       bool       // a standby that could acquire the lease
