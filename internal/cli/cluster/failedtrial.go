@@ -9,32 +9,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
 // This file reads from the Pods whether a trial has failed, and whether another one will follow. The
 // controller changes one Pod after the other, so no state between two of its patches may look final.
-
-// WayBack says how to undo a release that has failed its trial. w is nil if the workload is unknown.
-func WayBack(w *advice.Workload, pods []Candidate) string {
-	if w != nil && w.Object.GetAnnotations()[podview.HelmRelease] != "" {
-		marks := w.Object.GetAnnotations()
-		release := "--namespace " + cmp.Or(marks[podview.HelmNamespace], w.Namespace) + " " + marks[podview.HelmRelease]
-		return fmt.Sprintf("find the last revision that has worked with podlease in helm history %s, and run "+
-			"helm rollback %s REVISION; %s", release, release, podview.RestoreAdvice)
-	}
-
-	isTrusted := func(c Candidate) bool { return c.DeletionTimestamp == nil && podview.Trusted(c.Pod) }
-	switch {
-	case !slices.ContainsFunc(pods, isTrusted):
-		return podview.RollbackAdvice
-	case w == nil:
-		return "run kubectl rollout undo; " + podview.RestoreAdvice
-	}
-	return fmt.Sprintf("run kubectl rollout undo --namespace %s %s; %s", w.Namespace, w.Target(), podview.RestoreAdvice)
-}
 
 // judgeFailure returns a zero state unless a Pod of the newest revision has failed its trial.
 func (l look) judgeFailure() ReleaseState {
@@ -54,7 +34,7 @@ func (l look) judgeFailure() ReleaseState {
 	case slices.ContainsFunc(l.current, undecided):
 		return waiting("%s", cause)
 	}
-	return ReleaseState{Verdict: Failed, Reason: cause, WayBack: WayBack(l.workload, l.pods)}
+	return ReleaseState{Verdict: Failed, Reason: cause}
 }
 
 // failedItself is false if the Pod only shares the failure of another one, or if its exit is excused. The

@@ -88,7 +88,7 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 		e.report(rolloutHangs, diagnosis.Warning, deleteOldPod(left[0]),
 			"the newest revision of %s has no Pod, because it waits for the failed %s", workload, some(idsOf(left)))
 	case !works && e.lasts(rolloutHangs, workload, true):
-		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(owner, pods, newest),
+		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(pods, newest, e.WayBack(ctx, owner, nil)),
 			"no Pod of %s works yet, although another revision has replaced the failed one of %s",
 			workload, some(idsOf(allFailed)))
 	case works && len(left) > 0 && e.lasts(rolloutHangs, left[0].ID(), all(pods, cluster.Member.IsOverdue)):
@@ -99,7 +99,7 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 		return
 	}
 
-	remedy := "correct the command, or " + cluster.WayBack(owner, cluster.CandidatesOf(pods))
+	remedy := "correct the command, or " + e.WayBack(ctx, owner, cluster.CandidatesOf(pods))
 	if !certain { // the user may have gone back already, and a second undo would restore the failed revision
 		remedy = "if the workload still has that revision, correct the command, and otherwise delete that Pod"
 	}
@@ -112,15 +112,14 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 
 // adviceAfterReplacement is for a failed Pod that has outlasted its revision. A plain undo would deploy
 // that revision again. The newest one is a rollback if its Pods have worked before.
-func adviceAfterReplacement(owner *advice.Workload, pods []cluster.Member, newest cluster.Revisions) string {
+func adviceAfterReplacement(pods []cluster.Member, newest cluster.Revisions, wayBack string) string {
 	showsRollback := func(c cluster.Member) bool {
 		return !newest.IsOld(c.Candidate) && c.Status.Phase == corev1.PodRunning && podview.Trusted(c.Pod)
 	}
 	if slices.ContainsFunc(pods, showsRollback) {
 		return "undo nothing more; " + podview.RestoreAdvice
 	}
-	return "read the events and logs of the newest Pods; if their revision is broken too, correct it, or " +
-		cluster.WayBack(owner, nil)
+	return "read the events and logs of the newest Pods; if their revision is broken too, correct it, or " + wayBack
 }
 
 // workloadOf returns nil if the user may not list the Pod's workload.

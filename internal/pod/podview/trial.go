@@ -18,7 +18,7 @@ import (
 const RestoreAdvice = "if the old Pods fail too, also restore the ConfigMaps, Secrets or database schema that the " +
 	"release has changed, then delete the Pods that crash"
 
-// RollbackAdvice is for a workload that has failed a trial, and has no [Trusted] Pod left.
+// RollbackAdvice is for a workload that has failed a trial, if no revision is known to work.
 const RollbackAdvice = "find a revision that has worked with podlease in kubectl rollout history, and run " +
 	"kubectl rollout undo --to-revision=NUMBER, because the previous revision may be broken too; " + RestoreAdvice
 
