@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/podlease/podlease/internal/admission/advice"
+	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/base/signals"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podsettings"
@@ -175,6 +176,6 @@ func (p *planner) askForCommand(format string, args ...any) {
 	}
 	p.block("container %q has no command, and %s. Run `%s` or `%s`. Give the image's %s in "+
 		`--command='["/path","arg"]', and its StopSignal, if it has one, in --stop-signal`,
-		app.Name, fmt.Sprintf(format, args...), shell("crane", "config", "--", app.Image),
-		shell("docker", "image", "inspect", "--", app.Image), parts)
+		app.Name, fmt.Sprintf(format, args...), plaintext.Shell("crane", "config", "--", app.Image),
+		plaintext.Shell("docker", "image", "inspect", "--", app.Image), parts)
 }

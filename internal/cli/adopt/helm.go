@@ -5,6 +5,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/podlease/podlease/internal/base/plaintext"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -37,7 +38,7 @@ func releaseOf(o metav1.Object) string {
 func (p *planner) helm(verb string, flags ...string) string {
 	release := `"$RELEASE"`
 	if p.Helm.Release != "" {
-		release = shell(p.Helm.Release)
+		release = plaintext.Shell(p.Helm.Release)
 	}
 	words := []string{"helm", verb}
 	if p.Kubeconfig != "" {
@@ -49,7 +50,8 @@ func (p *planner) helm(verb string, flags ...string) string {
 	if namespace := cmp.Or(p.Workload.GetAnnotations()[podview.HelmNamespace], p.Namespace); namespace != "" {
 		words = append(words, "-n", namespace)
 	}
-	return shell(words...) + " " + release + ` "$CHART" --version "$VERSION" -f "$VALUES" ` + shell(flags...)
+	return plaintext.Shell(words...) + " " + release + ` "$CHART" --version "$VERSION" -f "$VALUES" ` +
+		plaintext.Shell(flags...)
 }
 
 func (p *planner) upgrade() string { return p.helm("upgrade", "-f", ValuesFile) }
