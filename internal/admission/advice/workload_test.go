@@ -113,7 +113,8 @@ func TestWorkloadWarnings(t *testing.T) {
 	misplaced.Annotations = map[string]string{annotations.Inject: "true"}
 	delete(misplaced.Spec.Template.Annotations, annotations.Inject)
 	selector := deployment(1, nil)
-	selector.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{annotations.Role: "active"}}
+	selector.Spec.Template.Labels = map[string]string{annotations.Role: annotations.RoleStandby}
+	selector.Spec.Selector = &metav1.LabelSelector{MatchLabels: selector.Spec.Template.Labels}
 	for want, object := range map[string]any{
 		"put it under spec.template.metadata.annotations": misplaced,
 		"spec.selector uses podlease.io/role":             selector,

@@ -36,9 +36,10 @@ func (m Member) WhyNotReady() string {
 }
 
 func (m Member) unreadyContainer() string {
+	injected, _ := podview.ReadStatus(m.Annotations)
 	for _, s := range slices.Concat(m.Status.ContainerStatuses, m.Status.InitContainerStatuses) {
 		switch {
-		case s.Ready:
+		case s.Ready, injected.IsUp(s) && !m.IsActive():
 		case s.Name != podview.ContainerName:
 			return "container " + s.Name + " does not pass its startup or readiness probe"
 		case m.IsActive():

@@ -91,3 +91,24 @@ func TestAProbedContainerIsReportedUnreadyOnlyAfterARestart(t *testing.T) {
 		}
 	}
 }
+
+func TestAProbeOfTheRoleDoesNotKeepAStandbyFromTakingOver(t *testing.T) {
+	pod := podWith(`{"lock":"shop/web","roleProbes":["app"],"verdicts":{"always":"app"}}`)
+	pod.Annotations[annotations.Readiness] = annotations.ReadinessActive
+	pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: podview.ContainerName, Started: new(true)}}
+	running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
+	for name, c := range map[string]struct {
+		status corev1.ContainerStatus
+		want   bool
+	}{
+		"the app runs":                     {corev1.ContainerStatus{State: running, Started: new(true)}, true},
+		"its startup probe has not passed": {corev1.ContainerStatus{State: running, Started: new(false)}, false},
+		"the app has crashed":              {corev1.ContainerStatus{}, false},
+	} {
+		c.status.Name = "app"
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{c.status}
+		if obstacle, unready := podview.Obstacle(pod), podview.Unready(pod); (obstacle == "") != c.want || (unready == "") != c.want {
+			t.Errorf("%s: obstacle %q, unready %q", name, obstacle, unready)
+		}
+	}
+}

@@ -1,7 +1,9 @@
-package injection
+package podplan
 
 import (
+	"cmp"
 	"encoding/json"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -11,14 +13,19 @@ import (
 )
 
 const (
+	// IstioProxy is the name of Istio's container.
+	IstioProxy = "istio-proxy"
+	// IstioProbes is the proxy's variable with the probes that it runs for the kubelet, as JSON. The
+	// keys are paths at its status port.
+	IstioProbes = "ISTIO_KUBE_APP_PROBERS"
 	// consulOriginalKey is the annotation with the Pod as Consul's webhook has got it, as JSON.
 	consulOriginalKey = "consul.hashicorp.com/original-pod"
 	// Consul moves HTTP probes to these ports of its proxy: each kind has a hundred.
 	consulFirstPort, consulLastPort = 20300, 20599
 )
 
-// originalProbe returns a probe of the Pod as the user wrote it, before a mesh led it through its proxy.
-func originalProbe(pod *corev1.Pod, p *corev1.Probe) *corev1.Probe {
+// OriginalProbe returns a probe of the Pod as the user wrote it, before a mesh led it through its proxy.
+func OriginalProbe(pod *corev1.Pod, p *corev1.Probe) *corev1.Probe {
 	if p == nil || p.HTTPGet == nil {
 		return p
 	}
@@ -28,6 +35,33 @@ func originalProbe(pod *corev1.Pod, p *corev1.Probe) *corev1.Probe {
 		return original
 	}
 	return probeBeforeIstio(pod, p)
+}
+
+// JSONVariable returns an empty object if the container lacks the variable.
+func JSONVariable(c *corev1.Container, name string) []byte {
+	for _, e := range slices.Backward(c.Env) {
+		if e.Name == name {
+			return []byte(e.Value)
+		}
+	}
+	return []byte("{}")
+}
+
+// probeBeforeIstio undoes the rewrite of an HTTP probe. Istio turns HTTP, TCP and gRPC probes into
+// requests to its proxy. Through these, the sidecar would mistake the proxy's exit for that of
+// the app, and would require a gRPC probe that only ranks the candidates.
+func probeBeforeIstio(pod *corev1.Pod, p *corev1.Probe) *corev1.Probe {
+	proxy := cmp.Or(podview.Named(pod.Spec.Containers, IstioProxy), podview.Named(pod.Spec.InitContainers, IstioProxy))
+	if proxy == nil {
+		return p
+	}
+	var byPath map[string]corev1.ProbeHandler
+	if json.Unmarshal(JSONVariable(proxy, IstioProbes), &byPath) != nil {
+		return p
+	}
+	original := *p
+	original.ProbeHandler = cmp.Or(byPath[p.HTTPGet.Path], p.ProbeHandler)
+	return &original
 }
 
 // portBeforeConsul returns the own port of an HTTP probe that Consul has moved. Consul opens its
