@@ -18,7 +18,8 @@ import (
 // MissingPolicies returns the NetworkPolicies that open the [Cluster.NeededPorts] of a workload.
 //
 // A client gets a port only if a present rule lets it reach the app, and only the workload's own
-// Pods get the peer ports. Each new policy selects only Pods that a present one limits in the same
+// Pods get the peer ports, and with them the tunnels of meshes. A rule for all ports would hide each other
+// closed port from the checks. Each new policy selects only Pods that a present one limits in the same
 // direction, so it closes nothing. It has no effect on connections to Pods without the sidecar.
 func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 	own := both(*cmp.Or(w.Selector, &metav1.LabelSelector{MatchLabels: w.Template.Labels}),
@@ -34,7 +35,8 @@ func (w Workload) MissingPolicies(c Cluster) []*networkingv1.NetworkPolicy {
 			if g.Direction == egress {
 				limited = standby
 			}
-			missing.allow(g.Direction, both(own, c.isolating(limited, g.Direction)[0].Spec.PodSelector), ownPods, g.Number)
+			pods := both(own, c.isolating(limited, g.Direction)[0].Spec.PodSelector)
+			missing.allow(g.Direction, pods, ownPods, append([]int32{g.Number}, tunnelPorts...)...)
 		}
 		for _, r := range g.lost {
 			switch {
@@ -86,19 +88,27 @@ func (w Workload) policiesBeside(present []*networkingv1.NetworkPolicy) *newPoli
 	return n
 }
 
-// allow lets the selected Pods accept or open connections at a port.
+// allow lets the selected Pods accept or open connections at some ports.
 func (n *newPolicies) allow(
-	direction networkingv1.PolicyType, pods metav1.LabelSelector, peers []networkingv1.NetworkPolicyPeer, port int32,
+	direction networkingv1.PolicyType, pods metav1.LabelSelector, peers []networkingv1.NetworkPolicyPeer,
+	numbers ...int32,
 ) {
 	policy := n.policyFor(pods)
-	if !insertNew(n.rules, newRule{ruleID{policy, direction, keyOf(peers...)}, port}) {
+	var ports []networkingv1.NetworkPolicyPort
+	for _, number := range numbers {
+		if insertNew(n.rules, newRule{ruleID{policy, direction, keyOf(peers...)}, number}) {
+			ports = append(ports,
+				networkingv1.NetworkPolicyPort{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(number))})
+		}
+	}
+	if len(ports) == 0 {
 		return
 	}
+
 	spec := &policy.Spec
 	if !slices.Contains(spec.PolicyTypes, direction) {
 		spec.PolicyTypes = append(spec.PolicyTypes, direction)
 	}
-	ports := []networkingv1.NetworkPolicyPort{{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(port))}}
 	if direction == ingress {
 		spec.Ingress = append(spec.Ingress, networkingv1.NetworkPolicyIngressRule{From: peers, Ports: ports})
 	} else {

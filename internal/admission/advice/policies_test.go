@@ -78,7 +78,7 @@ func TestClientsNeedThePortToWhichTheirServiceLeads(t *testing.T) {
 
 func aboutClients(w advice.Workload, c advice.Cluster) []advice.Finding {
 	return slices.DeleteFunc(w.Findings(c, advice.Adopt), func(f advice.Finding) bool {
-		return f.Kind == podplan.PeerPortClosed
+		return f.Kind == podplan.PeerPortClosed || f.Kind == "status-port-closed"
 	})
 }
 
@@ -266,6 +266,25 @@ func TestAPolicyThatAllowsAllEgressLimitsNone(t *testing.T) {
 		for _, specs := range cases {
 			if got := w.EgressPolicies(withPolicies(t, advice.Cluster{}, specs...)); len(got) > 0 != want {
 				t.Errorf("of %q, these limit the egress: %q", specs, got)
+			}
+		}
+	}
+}
+
+func TestAClosedPortGetsOnlyAWarningWhileEgressIsDenied(t *testing.T) {
+	w, _ := advice.AsWorkload(wrappedServer())
+	for rules, refused := range map[string]bool{
+		"": false, "{ports: [{port: 53, protocol: UDP}, {port: dns-tcp}]}": false,
+		"{ports: [{port: 53}, {port: 6380}]}": true, "{ports: [{port: 53, endPort: 6380}]}": true,
+	} {
+		c := withPolicies(t, serviceTo("http"), "{ingress: [{ports: [{port: 8080}]}]}",
+			"{policyTypes: [Egress], egress: ["+rules+"]}")
+		c.Write.Written = w
+		got := advice.CheckOffline(w, c, advice.Apply).Findings
+		for _, kind := range []podplan.FindingKind{podplan.ClientPortClosed, podplan.PeerPortClosed} {
+			n := slices.IndexFunc(got, func(f advice.Finding) bool { return f.Kind == kind })
+			if n < 0 || (got[n].Severity == advice.Refusal) != refused {
+				t.Errorf("egress %q: findings %q, want %s, as a refusal: %t", rules, got, kind, refused)
 			}
 		}
 	}

@@ -21,6 +21,13 @@ type NeededPort struct {
 	OfHost bool
 }
 
+// tunnelPorts are where Linkerd and ambient Istio deliver each connection between two Pods. A policy sees
+// that port in place of the peer port.
+var tunnelPorts = []int32{4143, 15008}
+
+// AlsoTunnels completes the advice to open a peer port.
+const AlsoTunnels = "between these Pods, Linkerd also needs port 4143, and ambient Istio 15008"
+
 // NeededPorts returns the ports at which the forwarded ports of a Pod must be reachable. Clients
 // arrive at the app's number or at the forwarder's, as their Service or a hostPort decides. If
 // neither leads to a forwarded port, they may use both numbers.
@@ -37,7 +44,8 @@ func (c Cluster) NeededPorts(o podplan.Outline) (needed []NeededPort) {
 		forwarder.OfHost = declared.HostPort != 0
 		atApp := len(app.Services) > 0
 		atForwarder := len(forwarder.Services) > 0 || forwarder.OfHost
-		if atApp || !atForwarder {
+		mayDialApp := len(forwarder.Services) == 0 && slices.ContainsFunc(services, hasNoPorts)
+		if atApp || !atForwarder || mayDialApp {
 			needed = append(needed, app)
 		}
 		if atForwarder || !atApp {
@@ -47,6 +55,8 @@ func (c Cluster) NeededPorts(o podplan.Outline) (needed []NeededPort) {
 	}
 	return needed
 }
+
+func hasNoPorts(s *corev1.Service) bool { return len(s.Spec.Ports) == 0 }
 
 // portNames has the numbers of a Pod's named TCP ports.
 type portNames map[string]int32

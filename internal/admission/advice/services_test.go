@@ -2,6 +2,7 @@ package advice_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -289,5 +290,22 @@ func TestGatingForRunningPodsIsNotSentToAnotherRefusal(t *testing.T) {
 		if len(got) != 1 || !regexp.MustCompile(want).MatchString(got[0].Remedy()) {
 			t.Errorf("beside {%s}: refusals %q, want one with the remedy %q", service, got, want)
 		}
+	}
+}
+
+func TestAnUpdateOfOnlyTheForwardedPortsBringsAService(t *testing.T) {
+	s := shape{
+		spec: two, ports: "{name: http, containerPort: 8080}, {name: admin, containerPort: 8081}",
+		services: []string{"ports: [{port: 80, targetPort: admin}]"},
+	}
+	stored, dropped := s.workload(t, "mode: server"), s.workload(t, "mode: server", "forward: http")
+	expectParts(t, s.refusals(t, stored, dropped), "service/a")
+	// A rollback also restores other fields, and deletes the Service only afterwards.
+	expectParts(t, s.refusals(t, stored, s.workload(t, "mode: server", "forward: http", "ttl: 20s")), "")
+
+	blind := advice.Cluster{Write: advice.Write{Stored: stored, Written: dropped}, ServicesError: errors.New("timeout")}
+	isRefusal := func(f advice.Finding) bool { return f.Severity == advice.Refusal }
+	if got := advice.CheckOffline(dropped, blind, advice.Apply).Findings; !slices.ContainsFunc(got, isRefusal) {
+		t.Errorf("without the Services, the findings are %q, want a refusal", got)
 	}
 }

@@ -51,7 +51,8 @@ func (e *examination) peerPorts(ctx context.Context) (success string, err error)
 	for _, lock := range slices.Sorted(maps.Keys(byLock)) {
 		if closed := closedPeerPort(networks, byLock[lock]); closed != "" {
 			e.report(peerPortClosed, diagnosis.Warning,
-				"allow the peer ports between the Pods of the lock, by their numbers, for ingress and for egress",
+				"allow the peer ports between the Pods of the lock, by their numbers, for ingress and for egress; "+
+					advice.AlsoTunnels,
 				"connections through the standbys of lock %s fail, because no NetworkPolicy allows %s", lock, closed)
 		}
 	}

@@ -36,6 +36,16 @@ func Of(pod *corev1.Pod) List {
 	return List{podview.Flag(pod, "redis"), pod.Annotations[annotations.SameAs], podview.Flag(pod, "key-prefix")}
 }
 
+// Endpoints returns the host and port of each node that the sidecar reaches by TCP.
+func (l List) Endpoints() (endpoints []string) {
+	for _, node := range parse(l.Nodes) {
+		if node.Network == "tcp" {
+			endpoints = append(endpoints, node.Endpoint)
+		}
+	}
+	return endpoints
+}
+
 // Conflicts reports whether two candidates with these lists could hold one lock at the same time.
 // An unknown list conflicts with none.
 func (l List) Conflicts(other List) bool {
