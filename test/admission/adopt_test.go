@@ -32,6 +32,9 @@ func TestAdoptKeepsTheClients(t *testing.T) {
 		said := fmt.Sprint(plan.Warnings, plan.Parts)
 		follow := func(stage string, steps []adopt.Step) {
 			w = w.follow(t, steps)
+			if s := w.service(w.shared); s != nil && s.Spec.Selector[roleLabel] != "" {
+				t.fail(fmt.Sprintf("after %s, a Service has dropped the other workload", stage), "%s", s.Name)
+			}
 			for _, h := range w.harmsSince(before, w.hasStandby()) {
 				if !h.namedIn(said) {
 					t.fail(fmt.Sprintf("after %s, %s", stage, h.why), "the %s clients of Service %s; mode %s, because %s; %v",
@@ -52,6 +55,54 @@ func TestAdoptKeepsTheClients(t *testing.T) {
 	})
 }
 
+// A Service without clients that also selects another workload blocks no plan, unless the webhook refuses it.
+func TestAGuessBlocksNoPlan(t *testing.T) {
+	t.Parallel()
+	search{cases: 100, needs: []string{"shared"}}.run(t, func(t *trial) {
+		s := generate(t)
+		s.entry = t.pick("entry", "none", "http")
+		s.metrics, s.exporter = t.pick("metrics", "admin", "unnamed", "prom"), "exporter"
+		s.metricsService = t.pick("metricsService", "app-stats", "app-metrics")
+		s.shared = ""
+		alone := s.build()
+		s.shared = t.pick("shared", "metrics", "metrics", "governing")
+		w, wish := s.build(), adopt.Wish{Mode: t.pick("wish", "", "worker")}
+		s.mode = "worker"
+		refused := harm{user: user{service: w.shared}}.namedIn(s.build().create().refusal)
+		if w.neighbour == nil || refused || len(alone.plan(wish).Blockers) > 0 {
+			return
+		}
+		t.meet("shared")
+		if blockers := w.plan(wish).Blockers; len(blockers) > 0 {
+			t.fail("the shared Service blocks the plan", "%q", blockers)
+		}
+	})
+}
+
+// withImage draws the app's command, and the stop signal of its image.
+func (w world) withImage(t *trial) world {
+	w.stopSignal = t.pick("imageSignal", "", "SIGQUIT", "SIGUSR1", "SIGINT")
+	w.template.Spec.Containers[0].Command = []string{t.pick("command", "/app", "nginx", "php")}
+	return w
+}
+
+// The check in a pipeline has no --stop-signal. It passes after the steps, with the image's signal or with TERM.
+func TestCheckPassesThePlannedSignal(t *testing.T) {
+	t.Parallel()
+	search{cases: 40, needs: []string{"planned"}}.run(t, func(t *trial) {
+		w := generate(t).build().withImage(t)
+		plan := w.plan(adopt.Wish{Mode: "worker", StopSignal: t.pick("signal", "", "TERM")})
+		if len(plan.Blockers) > 0 {
+			return
+		}
+		t.meet("planned")
+		blockers := w.follow(t, plan.Steps).plan(adopt.Wish{Check: true}).Blockers
+		if strings.Contains(fmt.Sprint(blockers), "stop signal") {
+			t.fail("the check fails", "%q", blockers)
+		}
+	})
+}
+
 // plan runs adopt for an owner who accepts the other containers.
 func (w world) plan(wish adopt.Wish) adopt.Plan {
 	wish.Container = "app"
@@ -65,8 +116,11 @@ func (w world) plan(wish adopt.Wish) adopt.Plan {
 	for _, p := range w.policies {
 		objects = append(objects, p)
 	}
-	facts := adopt.Facts{Workload: objects[0], Beside: objects, Minor: 34, Image: []adopt.ImageConfig{{}}}
-	return adopt.Decide(facts, wish)
+	if w.neighbour != nil {
+		objects = append(objects, w.neighbour)
+	}
+	image := []adopt.ImageConfig{{StopSignal: w.stopSignal}}
+	return adopt.Decide(adopt.Facts{Workload: objects[0], Beside: objects, Minor: 34, Image: image}, wish)
 }
 
 // follow runs the commands of adopt's steps.

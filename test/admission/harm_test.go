@@ -10,19 +10,42 @@ import (
 
 func refusesPolicy(v verdict) bool { return strings.Contains(v.refusal, "service/networking.k8s.io") }
 
+// expectRefusalFor fails unless the refusal names each harm. Another cause does not count, because the owner
+// may cure that one alone. A low port fails only with some runtimes, so a warning suffices for it.
+func (t *trial) expectRefusalFor(harms []harm, v verdict) {
+	for _, h := range harms {
+		warnedOfLowPort := h.why == lowPort && h.namedIn(v.warnings)
+		if !h.namedIn(v.refusal) && !warnedOfLowPort {
+			t.fail("not refused, although "+string(h.why), "the %s clients of Service %q\nrefusal: %s\nwarnings: %s",
+				h.purpose, h.service, v.refusal, v.warnings)
+		}
+	}
+}
+
 // The webhook refuses a new workload that cuts a client off.
 func TestHarmHasAName(t *testing.T) {
 	t.Parallel()
 	search{cases: 500, exceptions: slices.Concat(guesses, onlyWarned), needs: []string{"harmful"}}.run(t, func(t *trial) {
 		s := generate(t).withMode(t)
 		w := s.build()
-		harms := w.harmsSince(s.withoutMode(), true)
-		if len(harms) == 0 {
-			return
+		if harms := w.harmsSince(s.withoutMode(), true); len(harms) > 0 {
+			t.meet("harmful")
+			t.expectRefusalFor(harms, w.create())
 		}
-		t.meet("harmful")
-		if v, h := w.create(), harms[0]; v.refusal == "" {
-			t.fail("accepted, although "+string(h.why), "the %s clients of Service %s\n%s", h.purpose, h.service, v.warnings)
+	})
+}
+
+// At the number of a proxy, the proxy listens, and not the forwarder. Few set-ups of TestHarmHasAName have that.
+func TestABypassedForwarderIsRefused(t *testing.T) {
+	t.Parallel()
+	search{cases: 30, exceptions: slices.Concat(guesses, onlyWarned), needs: []string{"harmful"}}.run(t, func(t *trial) {
+		s := generate(t)
+		s.mode, s.forward, s.proxy, s.target = "server", "listed", "nginx", "number"
+		s.second, s.metrics, s.governing = "", "", "absent" // no client reaches the app directly
+		w := s.build()
+		if harms := w.harmsSince(s.withoutMode(), true); len(harms) > 0 {
+			t.meet("harmful")
+			t.expectRefusalFor(harms, w.create())
 		}
 	})
 }
@@ -37,13 +60,31 @@ func TestAHarmfulStandbyIsRefused(t *testing.T) {
 		one := s.build()
 		two := one.clone()
 		two.replicas = 2
-		harms := two.harmsSince(one.failures(false), true)
-		if len(harms) == 0 || s.kind == "DaemonSet" {
-			return
+		if harms := two.harmsSince(one.failures(false), true); len(harms) > 0 && s.kind != "DaemonSet" {
+			t.meet("harmful")
+			t.expectRefusalFor(harms, one.review(two, false))
 		}
-		t.meet("harmful")
-		if v, h := one.review(two, false), harms[0]; v.refusal == "" {
-			t.fail("accepted, although "+string(h.why), "the %s clients of Service %s\n%s", h.purpose, h.service, v.warnings)
+	})
+}
+
+// A refusal for a Service needs a client that fails there, or a scrape that counts twice.
+func TestAServiceRefusesOnlyForItsClients(t *testing.T) {
+	t.Parallel()
+	search{cases: 200, exceptions: takenForClients, needs: []string{"refused"}}.run(t, func(t *trial) {
+		w := generate(t).withMode(t).build()
+		w.policies = nil // a closed port would hide each other failure
+		refusal, failures := w.create().refusal, w.failures(true)
+		for _, s := range w.services {
+			if !(harm{user: user{service: s.Name}}).namedIn(refusal) {
+				continue
+			}
+			t.meet("refused")
+			fails := func(u user) bool {
+				return u.service == s.Name && failures[u] != "" && (!u.scraped || failures[u] != refused)
+			}
+			if !slices.ContainsFunc(w.clients, fails) {
+				t.fail("the refusal is needless", "Service %s\n%s", s.Name, refusal)
+			}
 		}
 	})
 }
@@ -60,15 +101,13 @@ func TestAPolicyRefusesOnlyWhatTheModeMakesWorse(t *testing.T) {
 		}
 		t.meet("refused")
 
-		standby, active := w.pod("standby"), w.pod("active")
-		peersClosed := slices.ContainsFunc(standby.routes, func(r route) bool { return !w.connectsPeers(standby, active, r) })
 		before := s.withoutMode()
 		newlyClosed := false
 		for u, why := range w.failures(true) {
 			newlyClosed = newlyClosed || (why == portClosed && before[u] == "")
 		}
 		admitsNobody := s.policy == "" && s.namespacePolicy == "deny-all"
-		madeWorse := peersClosed || newlyClosed
+		madeWorse := !w.hopWorks() || newlyClosed
 		if admitsNobody || !madeWorse {
 			t.fail("the refusal is needless", "%s", v.refusal)
 		}

@@ -8,23 +8,44 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/podlease/podlease/internal/cli/adopt"
 	"github.com/podlease/podlease/internal/testkit/release"
 )
 
 var (
-	newRefusals = flag.Bool("new-refusals", false, "print the set-ups that only the last release accepts")
-	answering   = flag.Bool("answer", false, "read choices, and print whether the webhook accepts each")
+	newRefusals = flag.Bool("new-refusals", false, "print the set-ups that only one of two releases refuses")
+	answering   = flag.Bool("answer", false, "read choices, and print the refusal of each")
 )
 
-// anyWorkload draws a new workload, sometimes with a long script.
-func anyWorkload(t *trial) world {
-	w := generate(t).withMode(t).build()
-	if t.pick("script", append(make([]string, 40), "long")...) != "" {
-		return w.withScript(t)
+// anyRefusal draws a question to the webhook or to adopt. It returns the refusal, or an empty string.
+func anyRefusal(t *trial) string {
+	question := t.pick("question", "create", "create", "release", "annotations", "check", "plan")
+	switch question {
+	case "release":
+		before, after := generate(t).withMode(t).release(t)
+		return before.build().apply(after.build(), pickOrder(t)).refusal
+	case "annotations":
+		stored, next := annotationUpdate(t)
+		return stored.review(next, false).refusal
+	case "plan":
+		wish := adopt.Wish{Mode: t.pick("wish", "", "", "worker", "server")}
+		return strings.Join(generate(t).build().plan(wish).Blockers, "\n")
 	}
-	return w
+
+	w := generate(t).withMode(t).build()
+	if question == "check" {
+		if signal := t.pick("signal", "", "", "TERM", "QUIT"); signal != "" {
+			w.template.Annotations["podlease.io/stop-signal"] = signal
+		}
+		return strings.Join(w.withImage(t).plan(adopt.Wish{Check: true}).Blockers, "\n")
+	}
+	if t.pick("script", append(make([]string, 40), "long")...) != "" {
+		w = w.withScript(t)
+	}
+	return w.create().refusal
 }
 
 // TestAnswer runs in the tree of the last release, for TestNewRefusals.
@@ -34,13 +55,12 @@ func TestAnswer(t *testing.T) {
 	}
 	questions, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for given := (choices{}); questions.Decode(&given) == nil; given = (choices{}) {
-		accepted := anyWorkload(&trial{given: given, drawn: choices{}}).create().refusal == ""
-		must(0, answers.Encode(accepted))
+		must(0, answers.Encode(anyRefusal(&trial{given: given, drawn: choices{}})))
 	}
 }
 
-// lastRelease builds this package with the last release's code, and returns a function that asks its webhook.
-func lastRelease(t *testing.T) (accepts func(choices) bool) {
+// lastRelease builds this package with the last release's code, and returns a function that asks it.
+func lastRelease(t *testing.T) (refusalOf func(choices) string) {
 	t.Helper()
 	tree := must(release.Last().Checkout(t.Context()))
 	folder := tree.Path("build/admission")
@@ -54,35 +74,42 @@ func lastRelease(t *testing.T) (accepts func(choices) bool) {
 	questions, answers := json.NewEncoder(must(cmd.StdinPipe())), json.NewDecoder(must(cmd.StdoutPipe()))
 	must(0, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context has killed it
-	return func(c choices) (accepted bool) {
+	return func(c choices) (refusal string) {
 		must(0, questions.Encode(c))
-		must(0, answers.Decode(&accepted))
-		return accepted
+		must(0, answers.Decode(&refusal))
+		return refusal
 	}
 }
 
-// TestNewRefusals prints the smallest set-ups that need an upgrade step, or show a regression. A person
-// judges them before a release, so it never fails.
+// TestNewRefusals prints the smallest set-ups that only this code refuses, or only the last release. Each
+// needs a line in the changelog, or shows a regression. A person judges them, so the test never fails.
 func TestNewRefusals(t *testing.T) {
 	if !*newRefusals {
 		t.Skip("make new-refusals runs this")
 	}
-	acceptedBefore := lastRelease(t)
+	refusalBefore := lastRelease(t)
 	p := property(func(t *trial) {
-		if refusal := anyWorkload(t).create().refusal; refusal != "" && acceptedBefore(t.drawn) {
-			t.fail("new refusal", "%s", problemsOf(refusal)[0].text)
+		now := anyRefusal(t)
+		switch before := refusalBefore(t.drawn); {
+		case before == "" && now != "":
+			t.fail("newly refused", "%s", problemsOf(now)[0].text)
+		case before != "" && now == "":
+			t.fail("no longer refused", "%s", problemsOf(before)[0].text)
 		}
 	})
 
 	var printed []*trial
 	for number := range 1000 * *factor {
 		one := p.draw(number)
-		explains := func(known *trial) bool { return one.drawn.includes(known.drawn.String()) }
+		explains := func(known *trial) bool {
+			sameKind := known.fault == one.fault && known.drawn["question"] == one.drawn["question"]
+			return sameKind && one.drawn.includes(known.drawn.String())
+		}
 		if one.fault == "" || slices.ContainsFunc(printed, explains) {
 			continue
 		}
 		one = p.shrink(one)
 		printed = append(printed, one)
-		fmt.Printf("%v\n    %.200s\n", one.drawn, one.detail)
+		fmt.Printf("%s: %v\n    %.200s\n", one.fault, one.drawn, one.detail)
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
@@ -41,7 +40,8 @@ func (s setup) build() world {
 	s.addGoverningService(&w, selector)
 	s.addScrape(&w)
 	s.addMode(&w)
-	s.addNamespacePolicy(&w)
+	s.addNeighbour(&w)
+	s.addNamespacePolicies(&w)
 	s.addChartPolicy(&w)
 	return w
 }
@@ -59,7 +59,12 @@ func (s setup) addContainers(w *world) {
 		c := corev1.Container{Name: name, Image: name + ":" + s.version, Command: []string{"/" + name}}
 		for _, p := range w.ports {
 			if p.container == name && p.declared {
-				c.Ports = append(c.Ports, corev1.ContainerPort{Name: p.name, ContainerPort: p.number, Protocol: p.protocol})
+				declared := corev1.ContainerPort{Name: p.name, ContainerPort: p.number, Protocol: p.protocol}
+				if p.purpose == "main" && s.hostPort != "" {
+					declared.HostPort = number(s.hostPort)
+					w.clients = append(w.clients, user{port: p, dials: declared.HostPort, atMachine: true})
+				}
+				c.Ports = append(c.Ports, declared)
 			}
 			if p.container == name && p.purpose == "main" && s.probe != "" {
 				c.ReadinessProbe = &corev1.Probe{}
@@ -200,8 +205,11 @@ func (s setup) addMode(w *world) {
 
 	var forClients []string
 	for _, p := range w.ports {
-		if p.protocol == tcp && (p.purpose == "main" || p.purpose == "second") {
+		if p.protocol == tcp && (p.purpose == "main" || p.purpose == "second" && s.forward != "main") {
 			forClients = append(forClients, p.forwardName())
+		}
+		if p.purpose == "main" && s.forward == "moved" {
+			forClients[0] += ":7001:7002"
 		}
 	}
 	listsPorts := s.mode == "server" && s.forward != ""
@@ -216,79 +224,18 @@ func (s setup) addMode(w *world) {
 	}
 }
 
-type (
-	peers       = []networkingv1.NetworkPolicyPeer
-	policyPorts = []networkingv1.NetworkPolicyPort
-)
-
-func selecting(key, value string) *metav1.LabelSelector {
-	return &metav1.LabelSelector{MatchLabels: map[string]string{key: value}}
-}
-
-func ownPods() peers { return peers{{PodSelector: selecting("app", "app")}} }
-
-func clientPods() peers {
-	return peers{{NamespaceSelector: selecting("team", "front"), PodSelector: selecting("app", "client")}}
-}
-
-func atPort(number int32) policyPorts { return policyPorts{{Port: new(intstr.FromInt32(number))}} }
-
-func (w *world) addPolicy(name string, spec networkingv1.NetworkPolicySpec) {
-	w.policies = append(w.policies,
-		&networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: spec})
-}
-
-// addNamespacePolicy adds the policy that a platform gives each namespace. It admits its peers at all ports.
-func (s setup) addNamespacePolicy(w *world) {
-	spec := networkingv1.NetworkPolicySpec{PolicyTypes: []networkingv1.PolicyType{ingress}}
-	admit := func(from networkingv1.NetworkPolicyPeer) {
-		spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: peers{from}}}
-	}
-	switch s.namespacePolicy {
-	case "":
-		return
-	case "monitoring":
-		admit(networkingv1.NetworkPolicyPeer{NamespaceSelector: selecting("team", "monitoring")})
-	case "team":
-		admit(networkingv1.NetworkPolicyPeer{NamespaceSelector: selecting("team", ownTeam)})
-	case "addresses":
-		admit(networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: "10.0.0.0/8"}})
-	}
-	w.addPolicy("platform", spec)
-}
-
-// addChartPolicy adds the chart's own policy. A complete one follows docs/traffic.md.
-func (s setup) addChartPolicy(w *world) {
-	if s.policy == "" {
+// addNeighbour adds a second workload, and lets a Service without clients select the Pods of both.
+func (s setup) addNeighbour(w *world) {
+	shared := w.service(map[string]string{"governing": "app-hl", "metrics": s.metricsService}[s.shared])
+	if shared == nil {
 		return
 	}
-	var forClients, forPeers policyPorts
-	for _, p := range w.ports {
-		for _, style := range []string{"name", "number"} {
-			listed := s.policy == style || s.policy == "complete"
-			if listed && p.purpose != "backend" {
-				forClients = append(forClients, networkingv1.NetworkPolicyPort{Protocol: &p.protocol, Port: new(p.target(style))})
-			}
-		}
-	}
-	if s.policy == "complete" {
-		for _, r := range w.pod("active").routes {
-			forClients = append(forClients, atPort(r.listen)...)
-			forPeers = append(forPeers, atPort(r.peer)...)
-		}
-	}
+	w.template.Labels["part-of"] = "shop"
+	shared.Spec.Selector = map[string]string{"part-of": "shop"}
+	w.shared = shared.Name
 
-	spec := networkingv1.NetworkPolicySpec{
-		PodSelector: *selecting("app", "app"), PolicyTypes: []networkingv1.PolicyType{ingress},
-		Ingress: []networkingv1.NetworkPolicyIngressRule{{From: clientPods(), Ports: forClients}},
-	}
-	if s.egress != "" {
-		spec.PolicyTypes = append(spec.PolicyTypes, egress)
-		spec.Egress = []networkingv1.NetworkPolicyEgressRule{{To: peers{{PodSelector: selecting("app", "redis")}}}}
-	}
-	if len(forPeers) > 0 {
-		spec.Ingress = append(spec.Ingress, networkingv1.NetworkPolicyIngressRule{From: ownPods(), Ports: forPeers})
-		spec.Egress = append(spec.Egress, networkingv1.NetworkPolicyEgressRule{To: ownPods(), Ports: forPeers})
-	}
-	w.addPolicy("app", spec)
+	w.neighbour = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "billing"}}
+	w.neighbour.Spec.Selector = selecting("app", "billing")
+	w.neighbour.Spec.Template.Labels = map[string]string{"app": "billing", "part-of": "shop"}
+	w.neighbour.Spec.Template.Spec = *w.template.Spec.DeepCopy()
 }

@@ -2,6 +2,8 @@ package admission_test
 
 import (
 	"cmp"
+	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,15 +15,17 @@ import (
 )
 
 // This file is the judge. It says where a connection ends, by the rules of Kubernetes and of
-// docs/traffic.md. It knows no rollouts, meshes or volumes.
+// docs/traffic.md. It knows no rollouts or volumes, and of a mesh only its tunnel between the workload's Pods.
 
 const ingress, egress = networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress
 
-// user is a client of a port. Without a Service, it is Prometheus, which dials each Pod.
+// user is a client of a port. Without a Service, it dials the active Pod's machine, or is Prometheus, which
+// dials each Pod.
 type user struct {
 	port
-	service string
-	dials   int32
+	service   string
+	dials     int32
+	atMachine bool
 }
 
 // failure says why a client does not reach a working app.
@@ -102,6 +106,22 @@ func (p pod) resolve(target intstr.IntOrString, protocol corev1.Protocol) int32 
 	return 0
 }
 
+// behindHostPort returns the number to which the Pod's hostPort leads, or 0.
+func (p pod) behindHostPort() int32 {
+	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
+		for _, port := range c.Ports {
+			if port.HostPort != 0 {
+				return port.ContainerPort
+			}
+		}
+	}
+	return 0
+}
+
+func (p pod) forwardsHostPort() bool {
+	return slices.ContainsFunc(p.routes, func(r route) bool { return r.listen == p.behindHostPort() })
+}
+
 // failures has each client that fails.
 func (w world) failures(withStandby bool) map[user]failure {
 	pods := []pod{w.pod("active")}
@@ -135,7 +155,12 @@ func (w world) reach(u user, pods []pod) (why failure) {
 // endpoint returns the port of a Pod at which the client arrives, or 0.
 func (w world) endpoint(u user, p pod) int32 {
 	s := w.service(u.service)
-	if s == nil {
+	switch {
+	case u.atMachine && p.standby:
+		return 0
+	case u.atMachine:
+		return p.behindHostPort()
+	case s == nil:
 		return u.dials
 	}
 	selected := labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(p.Labels))
@@ -151,8 +176,7 @@ func (w world) endpoint(u user, p pod) int32 {
 }
 
 func (w world) connect(u user, p, active pod, number int32) failure {
-	client := party{team: "front", labels: labels.Set{"app": "client"}}
-	if !w.allows(p, ingress, client, p.portAt(number, u.protocol)) {
+	if !w.allows(p, ingress, frontend, p.portAt(number, u.protocol)) {
 		return portClosed
 	}
 
@@ -167,7 +191,7 @@ func (w world) connect(u user, p, active pod, number int32) failure {
 			return peerPortClosed
 		case p.standby && u.scraped:
 			return countedTwice
-		case s != nil && s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
+		case u.atMachine, s != nil && s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
 			return addressLost
 		case atAppsNumber && number < 1024:
 			return lowPort
@@ -183,28 +207,51 @@ func (w world) connect(u user, p, active pod, number int32) failure {
 	return ""
 }
 
+// tunnels are the ports at which a mesh delivers each connection.
+var tunnels = map[string]int32{"linkerd": 4143, "ambient": 15008}
+
 func (w world) connectsPeers(standby, active pod, r route) bool {
-	peerPort := active.portAt(r.peer, tcp)
+	peerPort := active.portAt(cmp.Or(tunnels[w.network], r.peer), tcp)
 	return w.allows(standby, egress, active.party(), peerPort) && w.allows(active, ingress, standby.party(), peerPort)
 }
 
-// party is what a policy sees of the other end of a connection. Each team has one namespace.
-type party struct {
-	team   string
-	labels labels.Set
+const redisPort = 6380
+
+func (w world) reachesRedis() bool {
+	unnamed := pod{Pod: &corev1.Pod{}}
+	return w.allows(w.pod("standby"), egress, redis, unnamed.portAt(redisPort, tcp))
 }
 
-func (p pod) party() party { return party{ownTeam, p.Labels} }
+func (w world) admitsAPIServer() bool {
+	active := w.pod("active")
+	return w.allows(active, ingress, apiServer, active.portAt(8484, tcp))
+}
 
-func (p party) is(peer networkingv1.NetworkPolicyPeer) bool {
-	if peer.IPBlock != nil { // the generated block has all Pods
-		return true
+// party is what a policy sees of the other end of a connection. Only a Pod has a namespace.
+type party struct {
+	namespace, team string
+	labels          labels.Set
+}
+
+var (
+	frontend  = party{"frontend", "front", labels.Set{"app": "client"}}
+	redis     = party{"podlease-system", "platform", labels.Set{"app": "redis"}}
+	apiServer = party{}
+)
+
+func (p pod) party() party { return party{namespace, ownTeam, p.Labels} }
+
+func (w world) includes(peer networkingv1.NetworkPolicyPeer, p party) bool {
+	isPod := p.namespace != ""
+	if peer.IPBlock != nil {
+		inBlock := netip.MustParsePrefix(peer.IPBlock.CIDR).Contains(netip.MustParseAddr("10.1.2.3")) // stands for all
+		return inBlock && (!isPod || w.network != "cilium")
 	}
-	inNamespace := p.team == ownTeam
+	inNamespace := p.namespace == namespace
 	if peer.NamespaceSelector != nil {
-		inNamespace = matches(peer.NamespaceSelector, labels.Set{"team": p.team})
+		inNamespace = matches(peer.NamespaceSelector, labels.Set{corev1.LabelMetadataName: p.namespace, "team": p.team})
 	}
-	return inNamespace && matches(cmp.Or(peer.PodSelector, &metav1.LabelSelector{}), p.labels)
+	return isPod && inNamespace && matches(cmp.Or(peer.PodSelector, &metav1.LabelSelector{}), p.labels)
 }
 
 func matches(selector *metav1.LabelSelector, set labels.Set) bool {
@@ -214,7 +261,9 @@ func matches(selector *metav1.LabelSelector, set labels.Set) bool {
 // portAt returns a function that reports whether the port of a rule means this port of the Pod.
 func (p pod) portAt(number int32, protocol corev1.Protocol) func(networkingv1.NetworkPolicyPort) bool {
 	return func(listed networkingv1.NetworkPolicyPort) bool {
-		return *cmp.Or(listed.Protocol, new(tcp)) == protocol && p.resolve(*listed.Port, protocol) == number
+		first := p.resolve(*listed.Port, protocol)
+		last := *cmp.Or(listed.EndPort, &first)
+		return *cmp.Or(listed.Protocol, new(tcp)) == protocol && first <= number && number <= last
 	}
 }
 
@@ -223,7 +272,8 @@ func (w world) allows(
 	own pod, direction networkingv1.PolicyType, other party, isPort func(networkingv1.NetworkPolicyPort) bool,
 ) bool {
 	admits := func(parties peers, ports policyPorts) bool {
-		hasParty := len(parties) == 0 || slices.ContainsFunc(parties, other.is)
+		isOther := func(peer networkingv1.NetworkPolicyPeer) bool { return w.includes(peer, other) }
+		hasParty := len(parties) == 0 || slices.ContainsFunc(parties, isOther)
 		hasPort := len(ports) == 0 || slices.ContainsFunc(ports, isPort)
 		return hasParty && hasPort
 	}
@@ -275,10 +325,15 @@ func (s setup) withoutMode() map[user]failure {
 }
 
 // namedIn reports whether a text tells the owner about the harm. The hint about policies that each
-// server gets does not count.
+// server gets does not count, nor does a text about the sidecar's own connections.
 func (h harm) namedIn(text string) bool {
-	if h.why.byPolicy() {
-		return strings.Contains(strings.ReplaceAll(text, "if a NetworkPolicy", ""), "NetworkPolic")
+	switch {
+	case h.why == peerPortClosed:
+		return strings.Contains(text, "lets a standby's forwarder reach")
+	case h.why == portClosed:
+		return strings.Contains(text, "NetworkPolicy allows port") || strings.Contains(text, "rules of NetworkPolicy")
+	case h.atMachine:
+		return strings.Contains(text, fmt.Sprint("hostPort ", h.dials))
 	}
 	words := strings.FieldsFunc(strings.ReplaceAll(text, "Service ", "service/"), func(r rune) bool {
 		return strings.ContainsRune(" \n,:;", r)

@@ -67,7 +67,9 @@ var instructions = map[*regexp.Regexp]func(o *owner, found []string){
 		o.strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxUnavailable: new(intstr.Parse(found[1]))}
 	},
 	regexp.MustCompile(`add podlease.io/role: active to the Service's selector`): func(o *owner, _ []string) {
-		o.world.service(o.service).Spec.Selector[roleLabel] = "active"
+		if o.service != "" { // the problem of a hostPort names none
+			o.world.service(o.service).Spec.Selector[roleLabel] = "active"
+		}
 	},
 	regexp.MustCompile(`create its Service, with podlease.io/role: active in`): func(o *owner, _ []string) {
 		second := plainWorker()
@@ -152,6 +154,9 @@ func TestARemedyWorks(t *testing.T) {
 		}
 		chosen := problems[int(number(t.pick("problem", "0", "1", "2")))%len(problems)]
 		for _, remedy := range chosen.remedies {
+			if strings.HasPrefix(remedy, "if your manifests have") { // see TestKustomizeBringsAServerWithItsPolicy
+				continue
+			}
 			next, understood := w.cured(chosen, remedy)
 			if !understood {
 				t.fail("the owner cannot follow a remedy", "%s\n%s", chosen.text, remedy)

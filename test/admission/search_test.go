@@ -76,6 +76,7 @@ func (t *trial) pick(name string, options ...string) string {
 	} else if given, ok := t.given[name]; ok && slices.Contains(options, given) {
 		value = given
 	}
+	delete(t.drawn, name) // a property may draw a choice again, with other odds
 	if value != options[0] {
 		t.drawn[name] = value
 	}

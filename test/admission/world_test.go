@@ -3,6 +3,7 @@ package admission_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -41,8 +42,14 @@ type world struct {
 	template        corev1.PodTemplateSpec
 	services        []*corev1.Service
 	policies        []*networkingv1.NetworkPolicy
+	// neighbour is another workload, whose Pods the Service with the name shared selects too.
+	neighbour *appsv1.Deployment
+	shared    string
+	// stopSignal is that of the app's image.
+	stopSignal string
 
 	// podlease cannot see these. parts are the containers that the owner has checked.
+	network string
 	ports   []port
 	clients []user
 	parts   []string
@@ -100,9 +107,13 @@ func (w world) newPod() *corev1.Pod {
 }
 
 func settings() injection.Settings {
+	var nodes []string
+	for n := range 3 {
+		nodes = append(nodes, fmt.Sprintf("rediss://redis-%d.redis.%s.svc:%d", n, redis.namespace, redisPort))
+	}
 	return injection.Settings{
 		Image: "sidecar", KubernetesMinor: 34, Installation: podsettings.Installation{RoleLabel: roleLabel},
-		Quorums: map[string]injection.QuorumSettings{"default": {Nodes: []string{"a:1", "b:1", "c:1"}}},
+		Quorums: map[string]injection.QuorumSettings{"default": {Nodes: nodes}},
 	}
 }
 
