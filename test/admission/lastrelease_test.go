@@ -108,7 +108,9 @@ func TestNewRefusals(t *testing.T) {
 		if one.fault == "" || slices.ContainsFunc(printed, explains) {
 			continue
 		}
-		one = p.shrink(one)
+		if one = p.shrink(one); slices.ContainsFunc(printed, explains) {
+			continue
+		}
 		printed = append(printed, one)
 		fmt.Printf("%s: %v\n    %.200s\n", one.fault, one.drawn, one.detail)
 	}
