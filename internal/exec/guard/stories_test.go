@@ -56,7 +56,7 @@ func (s *story) begin(d *datadriven.TestData) {
 	s.recordErr = nil
 	s.stateMachine = guard.NewStateMachine(0, guard.Settings{
 		Wait: -1, InPod: d.HasArg("pod"), FollowsSidecar: d.HasArg("sidecar"), ExitOnLoss: d.HasArg("exit-on-loss"),
-		HasPostStart: d.HasArg("hooks"), HasPreStop: d.HasArg("hooks"),
+		HasPostStart: d.HasArg("hooks"), HasPreStop: d.HasArg("hooks"), Init: d.HasArg("init"),
 	})
 	s.reply = active("one")
 	if d.HasArg("scheduled") {
@@ -81,6 +81,8 @@ func (s *story) command(words []string) {
 		s.tell(guard.Event{Kind: guard.Exited})
 	case "gone":
 		s.tell(s.gone(args))
+	case "kill-refused":
+		s.tell(guard.Event{Kind: guard.KillRefused, Result: s.gone(args).Result, Err: syscall.EPERM})
 	case "lose":
 		s.reply.Active = false
 		s.answer()
@@ -168,6 +170,8 @@ func (s *story) tell(e guard.Event) {
 			answer = &guard.Event{Kind: guard.Done}
 		case effect.Kind == guard.Exit:
 			s.printExit(effect)
+		case effect.Kind == guard.EndContainer:
+			s.print("end the container with %d", effect.Code)
 		}
 	}
 	if answer != nil {
