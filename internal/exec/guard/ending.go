@@ -92,6 +92,7 @@ func (m *StateMachine) followVerdict() {
 		m.report(Finished, &Effect{Kind: Exit, Code: result.Code})
 	case exitLost:
 		m.report(Finished, exitWith(exit.Lost, m.whyNoRerun()))
+	case exitKilled: // only for factsOfRefusal
 	case passFailure:
 		m.report(Failed, &Effect{Kind: Exit, Code: f.code})
 	case passCode:

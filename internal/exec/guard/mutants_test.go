@@ -27,6 +27,9 @@ func mutants() mutation.Mutants {
 	request := func(old, replacement string) []mutation.Edit {
 		return []mutation.Edit{{File: "exitrequests.go", Old: old, New: replacement}}
 	}
+	refusal := func(old, replacement string) []mutation.Edit {
+		return []mutation.Edit{{File: "refusal.go", Old: old, New: replacement}}
+	}
 	return mutation.Mutants{
 		"a signal from the terminal asks for no exit": fact(" || result.Asked", ""),
 		"a signal to the guard asks for no exit":      fact("m.exits.askedWhileRunning() || ", ""),
@@ -52,20 +55,31 @@ func mutants() mutation.Mutants {
 		"a later signal hides an earlier": request("{e.suspect, e.last}", "{e.last}"),
 		"a thread dump asks for an exit":  request(" && !s.dumpsThreads", ""),
 
-		"left work restarts the command":      row(" && f.work == noWork", ""),
-		"a guard that must exit starts again": row("f.work == noWork && !f.mustExit", "f.work == noWork"),
-		"a failed start counts":               never("f.start == startFailed"),
-		"a late start ignores a signal":       never("f.start == startedLate && f.mustExit"),
-		"a late start counts":                 never("f.start == startedLate"),
-		"each command starts again":           never("stopped && f.noRerun"),
-		"no command starts again":             never("stopped"),
-		"the app never fails":                 never("f.code != 0 && !f.mustExit"),
-		"a failure after a signal counts":     never("f.code != 0"),
-		"cut work counts":                     never("f.work == workCut"),
-		"each command is recorded":            never("!f.scheduled"),
-		"a former holder records":             never("f.termEnded"),
-		"a signalled run is recorded":         never("f.signalled"),
-		"no run awaits a deletion":            never("f.mayBeSignalled"),
+		"a refusal is like an exit":          refusal("unkillable: true", "unkillable: false"),
+		"a refusal misses the guard's loss":  refusal("c.interrupted || ", ""),
+		"a refusal misses the keeper's loss": refusal(" || result.Interrupted", ""),
+		"a refusal misses a hook":            refusal(` || c.notice != ""`, ""),
+		"a refusal misses a signal":          refusal("m.exits.askedWhileRunning()", "false"),
+		"a refusal misses a request to exit": refusal("m.exits.asked()", "false"),
+		"a refusal ignores --on-loss=exit":   refusal("m.ExitOnLoss", "false"),
+		"a refusal records no run":           refusal(`c.runID != ""`, "false"),
+
+		"left work restarts the command":         row(" && f.work == noWork", ""),
+		"a guard that must exit starts again":    row("f.work == noWork && !f.mustExit", "f.work == noWork"),
+		"a failed start counts":                  never("f.start == startFailed"),
+		"a late start ignores a signal":          never("f.start == startedLate && f.mustExit"),
+		"a late start counts":                    never("f.start == startedLate"),
+		"each command starts again":              never("stopped && f.noRerun"),
+		"an unkillable command ignores a loss":   row("f.termEnded || f.signalled", "f.signalled"),
+		"an unkillable command ignores a signal": row("f.termEnded || f.signalled", "f.termEnded"),
+		"no command starts again":                never("stopped"),
+		"the app never fails":                    never("f.code != 0 && !f.mustExit"),
+		"a failure after a signal counts":        never("f.code != 0"),
+		"cut work counts":                        never("f.work == workCut"),
+		"each command is recorded":               never("!f.scheduled"),
+		"a former holder records":                never("f.termEnded"),
+		"a signalled run is recorded":            never("f.signalled"),
+		"no run awaits a deletion":               never("f.mayBeSignalled"),
 	}
 }
 

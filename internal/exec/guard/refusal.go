@@ -27,18 +27,31 @@ func (m *StateMachine) killRefused(result Result, refusal error) {
 	}
 	m.Log.Error(refusal, "podlease exec may not kill the command: it exits, so that the container ends")
 
-	c := &m.command
-	interrupted := c.interrupted || result.Interrupted || c.notice != ""
-	switch {
-	case interrupted && !m.exits.asked() && m.ExitOnLoss:
+	switch judge(m.factsOfRefusal(result)) {
+	case exitLost:
 		m.endContainer(exit.Lost)
-	case interrupted, m.exits.askedWhileRunning(): // 0 would complete a Job without its work
+	case exitKilled:
 		m.endContainer(exit.Signalled + int(syscall.SIGKILL))
-	case result.Code != 0, c.runID == "":
-		m.endContainer(result.Code)
-	default:
+	case recordAndExit:
 		m.phase = abandoning
 		m.emit(Effect{Kind: Record, Limit: recordTimeout})
+	default: // passCode or passFailure: these facts fit no other row
+		m.endContainer(result.Code)
+	}
+}
+
+// factsOfRefusal has fewer facts than follow an exit. A container's command leaves no work, and the guard has no time
+// to wait for replies.
+func (m *StateMachine) factsOfRefusal(result Result) facts {
+	c := &m.command
+	return facts{
+		unkillable: true,
+		code:       result.Code,
+		termEnded:  c.interrupted || result.Interrupted || c.notice != "",
+		signalled:  m.exits.askedWhileRunning(),
+		mustExit:   m.exits.asked(),
+		scheduled:  c.runID != "",
+		noRerun:    m.ExitOnLoss,
 	}
 }
 

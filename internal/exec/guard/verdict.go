@@ -3,6 +3,7 @@
 package guard
 
 // This file has the one table that judges how a command has ended. ending.go finds the facts, and acts on the verdict.
+// refusal.go does both for a command that SIGKILL cannot end.
 
 // facts is all that decides what follows a start.
 type facts struct {
@@ -17,6 +18,7 @@ type facts struct {
 	mustExit       bool // the guard has been asked to exit
 	scheduled      bool // the command has a run ID
 	noRerun        bool // it must not start again after a loss
+	unkillable     bool // the kernel has refused SIGKILL for one of its processes, so the container must end
 }
 
 type startResult uint8
@@ -44,6 +46,7 @@ const (
 	startAgain                   // wait for the next term
 	exitUnstarted                // exit as if SIGTERM had killed the command
 	exitLost                     // exit with exit.Lost
+	exitKilled                   // exit as if SIGKILL had killed the command
 	passFailure                  // exit with the command's code, which counts as a failure of the app
 	passCode                     // exit with the command's code
 	failCutWork                  // exit with exit.Other
@@ -65,6 +68,8 @@ func judge(f facts) verdict {
 		return startAgain
 	case stopped && f.noRerun:
 		return exitLost
+	case f.unkillable && (f.termEnded || f.signalled): // code 0 would complete a Job without its work
+		return exitKilled
 	case stopped: // whatever its code is, the work may not be complete
 		return startAgain
 	case f.code != 0 && !f.mustExit:
