@@ -22,7 +22,7 @@ import (
 
 const pauseRights = "You need permission to list and patch Pods, and to list, create and patch that ConfigMap."
 
-const aboutJobs = "The active Pod of a Job exits with code 42, which fails a Job with backoffLimit: 0."
+const aboutJobs = "A Job with backoffLimit: 0 fails, because its active Pod exits with code 42."
 
 const pauseAbout = `Stops the app, and waits until each Pod has confirmed that. The active Pod ends its term, and no Pod
 takes over until you run podlease resume. With the mode ask, only the task that asks stops.

@@ -12,7 +12,7 @@ const ExitOnLossFlag = "--on-loss=exit"
 // OnLossVariable sets --on-loss of the container's podlease exec. Only users set it.
 const OnLossVariable = "PODLEASE_ON_LOSS"
 
-// ExitsOnLoss reports whether the webhook has given [ExitOnLossFlag] to the Pod's podlease exec.
+// ExitsOnLoss reports whether the Pod's podlease exec has [ExitOnLossFlag], or the same value in [OnLossVariable].
 func ExitsOnLoss(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
 		words := slices.Concat(c.Command, c.Args) // another webhook may have moved the command
@@ -22,6 +22,7 @@ func ExitsOnLoss(pod *corev1.Pod) bool {
 		}
 		words = words[start:]
 		flag := slices.Index(words, ExitOnLossFlag)
-		return flag >= 0 && flag < slices.Index(words, "--")
+		hasFlag := flag >= 0 && flag < slices.Index(words, "--")
+		return hasFlag || slices.Contains(c.Env, corev1.EnvVar{Name: OnLossVariable, Value: "exit"})
 	})
 }
