@@ -28,49 +28,51 @@ import (
 
 var (
 	firstScript = flag.Uint64("scripts.first", 1, "the seed of the first generated script")
-	scriptCount = flag.Uint64("scripts.count", 70, "how many scripts to generate")
-	scriptsSSH  = flag.Bool("scripts.ssh", false, "let generated scripts use a real ssh, which needs sshd")
+	scriptCount = flag.Uint64("scripts.count", 40, "how many scripts of each kind to generate")
 )
 
 const (
 	// scriptsAtOnce can be high, because the scripts mostly wait.
 	scriptsAtOnce = 12
 	// scriptTimeout only ends a script that hangs.
-	scriptTimeout = 2 * time.Minute
+	scriptTimeout = 3 * time.Minute
+	// lateness is how long podlease exec may outlast flock. What it could wait for in vain never ends.
+	lateness = 30 * time.Second
 )
 
-// Each script runs twice: alone, which is the judge, and under podlease exec.
-var _ = It("Generated scripts keep their work, and no cut run counts", func(ctx SpecContext) {
-	need.Program(GinkgoTB(), "ssh-agent", "openssh-client")
-	lab := laboratory{
-		redis: nodes(1)[0], env: sidecartest.Environment(),
-		namespace: unshare(ctx, "--pid", "--fork", "--kill-child", "--mount-proc"),
-	}
-	if *scriptsSSH {
-		need.Program(GinkgoTB(), sshd, "openssh-server")
-		lab.env = append(lab.env, sshServer(ctx)...)
-	}
+// Each script runs twice: under flock, which is the judge, and under podlease exec.
+var _ = DescribeTable("Generated scripts keep their work, no cut run counts, and the lock becomes free",
+	func(ctx SpecContext, withSSH bool) {
+		need.Program(GinkgoTB(), "ssh-agent", "openssh-client")
+		lab := laboratory{
+			redis: nodes(1)[0], env: sidecartest.Environment(),
+			namespace: unshare(ctx, "--pid", "--fork", "--kill-child", "--mount-proc"),
+		}
+		if withSSH {
+			lab.env = append(lab.env, sshServer(ctx)...)
+		}
 
-	seeds, faults := make(chan uint64), make([]string, *scriptCount)
-	var running sync.WaitGroup
-	for range scriptsAtOnce {
-		running.Go(func() {
-			for seed := range seeds {
-				faults[seed-*firstScript] = lab.faultOf(ctx, generateScenario(seed, *scriptsSSH))
-			}
-		})
-	}
-	for n := range *scriptCount {
-		seeds <- *firstScript + n
-	}
-	close(seeds)
-	running.Wait()
+		seeds, outcomes := make(chan uint64), make([]outcome, *scriptCount)
+		var running sync.WaitGroup
+		for range scriptsAtOnce {
+			running.Go(func() {
+				for seed := range seeds {
+					outcomes[seed-*firstScript] = lab.try(ctx, generateScenario(seed, withSSH))
+				}
+			})
+		}
+		for n := range *scriptCount {
+			seeds <- *firstScript + n
+		}
+		close(seeds)
+		running.Wait()
 
-	if faults = slices.DeleteFunc(faults, func(f string) bool { return f == "" }); len(faults) > 0 {
-		Fail(fmt.Sprintf("%d of %d scripts have failed; replay one with -scripts.first=SEED -scripts.count=1 "+
-			"-scripts.ssh=%t\n\n%s", len(faults), *scriptCount, *scriptsSSH, strings.Join(faults, "\n\n")))
-	}
-})
+		expectNoFault(outcomes)
+		expectDisturbancesToCut(outcomes)
+	},
+	Entry("with local programs", false),
+	Entry("with a real ssh", true),
+)
 
 // laboratory has what all generated scripts share.
 type laboratory struct {
@@ -79,16 +81,32 @@ type laboratory struct {
 	namespace []string // starts a PID namespace, whose end kills each process that is left
 }
 
-// listWorkers prints each process that can still work in the folder "files".
-const listWorkers = `for p in /proc/[0-9]*; do
-	[ $p/cwd -ef files ] && grep -qs '` + notKilled + `' $p/status && cat $p/comm
+// roleOf is a function of bash that sets $role for a folder in /proc. The role of work is the name of its program.
+// It starts no process, and shares no guess with podlease: it knows the command lines of the scripts and the routes.
+const roleOf = `role_of() {
+	local words=() variables=()
+	role=gone; read -r role <$1/comm; mapfile -d '' words <$1/cmdline; mapfile -d '' variables <$1/environ
+	case "${words[*]} ${variables[*]} " in
+	'ssh: '*' mux] '* | 'ssh: '*' [mux] '* | *' -W [127.0.0.1]:'* | *' PROXY=1 '*) role=connection ;;
+	*' -fN '*) role=daemon ;;
+	esac
+} 2>&-
+`
+
+// listRoles prints the role of each process that can still work in the folder "files".
+const listRoles = roleOf + `for p in /proc/[0-9]*; do
+	[ $p/cwd -ef files ] && grep -qs '` + notKilled + `' $p/status && role_of $p && echo $role
 done; true`
 
-// awaitOthers lets a namespace's first process wait until only ssh-agent is left. One look can miss a new process.
-const awaitOthers = `busy() {
-	for p in /proc/[0-9]*; do read -r name <$p/comm; [[ $p = /proc/1 || $name = ssh-agent ]] || return 0; done 2>&-
+// awaitWork lets a namespace's first process wait until flock is free, and no work is left. One look can miss a new
+// process.
+const awaitWork = roleOf + `busy() {
+	for p in /proc/[0-9]*; do
+		role_of $p; [[ $p = /proc/1 || $role =~ ^(ssh-agent|connection|daemon)$ ]] || return 0
+	done
 	false
 }
+flock lock true
 while busy || busy; do read -t 0.1 <>silent; done`
 
 // scriptRun is one run of a script, in a folder and a namespace of its own.
@@ -142,9 +160,8 @@ func (r scriptRun) read(file string) []byte {
 	return text
 }
 
-// files waits for the end of the run, and returns the sorted bytes of each file, because two writers have no order.
+// files returns the sorted bytes of each file, because two writers have no order.
 func (r scriptRun) files() map[string]string {
-	<-r.Done()
 	sorted := func(text []byte) string { return string(slices.Sorted(slices.Values(text))) }
 	files := map[string]string{"the pipe": sorted([]byte(r.Output()))}
 	paths, _ := filepath.Glob(r.dir.file("files/*"))
@@ -154,57 +171,69 @@ func (r scriptRun) files() map[string]string {
 	return files
 }
 
-// faultOf returns what podlease exec has done wrong in a scenario, or an empty string.
-func (l laboratory) faultOf(ctx context.Context, s scenario) (fault string) {
+// try runs a scenario.
+func (l laboratory) try(ctx context.Context, s scenario) outcome {
 	defer GinkgoRecover()
 	ctx, cancel := context.WithTimeout(ctx, scriptTimeout)
 	defer cancel()
 
 	toRedis := link.Start(GinkgoTB(), l.redis.Addr())
-	plain := l.start(ctx, s, nil, awaitOthers)
-	guarded := l.start(ctx, s, guardOf(s, toRedis.Addr(), "exit"), "{ "+listWorkers+"; } >survivors")
+	plain := l.start(ctx, s, []string{"flock", "lock"}, awaitWork)
+	guarded := l.start(ctx, s, guardOf(s, toRedis.Addr(), "exit"), "{ "+listRoles+"; } >survivors")
 	guarded.wait("began")
 	// The next holder has another command, so it exits with code 2 if it finds a record. On a busy machine, it can
 	// lose a short lease too, so it waits for the next one.
-	look := "{ " + listWorkers + "; } >>beside; exit 9" // a failure needs no record
-	next := l.run(ctx, guarded.dir, append(guardOf(s, l.redis.Addr(), "wait"), "sh", "-c", look))
+	look := "{ " + listRoles + "; } >>beside; exit 9" // a failure needs no record
+	next := l.run(ctx, guarded.dir, append(guardOf(s, l.redis.Addr(), "wait"), "bash", "-c", look))
 	if s.disturbance != undisturbed && guarded.wait(s.marker) {
 		pause(ctx, s.delay)
 		guarded.disturb(ctx, s.disturbance, toRedis)
 	}
 
-	want, got := plain.files(), guarded.files()
-	<-next.Done()
-	code, nextCode := guarded.Ended().ExitCode(), next.Ended().ExitCode()
-	cut, recorded := !maps.Equal(got, want), nextCode == 2
-	succeeded := s.hasRunID && code == 0
-	switch {
-	case ctx.Err() != nil:
-		fault = "a run does not end"
-	case plain.Ended().ExitCode() != s.code:
-		fault = "the script alone fails: " + string(plain.read("log"))
-	case nextCode != 9 && !recorded:
-		fault = "the next holder fails: " + next.Output()
-	case len(guarded.read("beside")) > 0:
-		fault = "these processes run beside the next holder: " + string(guarded.read("beside"))
-	case len(guarded.read("survivors")) > 0:
-		fault = "these processes outlive podlease exec: " + string(guarded.read("survivors"))
-	case recorded && s.code != 0:
-		fault = "a failed run is recorded"
-	case recorded && cut:
-		fault = "a cut run is recorded"
-	case succeeded && !recorded:
-		fault = "a run exits with 0 without a record"
-	case s.disturbance != undisturbed:
-		return ""
-	case code != s.code:
-		fault = "the exit code is not the script's"
-	case cut && code == 0:
-		fault = "work is cut"
-	default:
-		return ""
+	<-plain.Done()
+	o := outcome{scenario: s, plainCode: plain.Ended().ExitCode(), want: plain.files()}
+	guarded.awaitFiles(o.want)
+	if s.leavesDaemon && s.code == 0 {
+		pause(ctx, 500*time.Millisecond)
+		o.daemonIsGone = !guarded.endDaemon()
 	}
-	return fmt.Sprintf("%s: %v\nexit code %d\nfiles: %q\nalone: %q\n%s", fault, s, code, got, want, guarded.read("log"))
+	select {
+	case <-guarded.Done():
+	case <-time.After(lateness):
+		o.late = true
+		cancel()
+	}
+
+	<-guarded.Done()
+	<-next.Done()
+	o.hangs = ctx.Err() != nil
+	o.exitCode = guarded.Ended().ExitCode()
+	o.nextCode = next.Ended().ExitCode()
+	o.got = guarded.files()
+	o.beside = strings.Fields(string(guarded.read("beside")))
+	o.survivors = strings.Fields(string(guarded.read("survivors")))
+	o.logs = fmt.Sprintf("%s\nunder flock: %s\nthe next holder: %s", guarded.read("log"), plain.read("log"), next.Output())
+	return o
+}
+
+// awaitFiles returns when the run has these files, or has ended.
+func (r scriptRun) awaitFiles(want map[string]string) {
+	for r.Ended() == nil && !maps.Equal(r.files(), want) {
+		select {
+		case <-r.Done():
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// endDaemon does what the runbook advises, and reports whether the daemon was still there.
+func (r scriptRun) endDaemon() (found bool) {
+	for _, pid := range processes.Descendants(r.PID(), nil) {
+		if strings.Contains(processes.File(pid, "cmdline"), "\x00-fN\x00") {
+			found = syscall.Kill(pid, syscall.SIGTERM) == nil
+		}
+	}
+	return found
 }
 
 // guardOf returns the beginning of a command line that runs under the scenario's lock.
@@ -219,6 +248,9 @@ func guardOf(s scenario, redis, onLoss string) []string {
 	}
 	if s.hasRunID {
 		argv = append(argv, "--run-id=1")
+	}
+	if s.disturbance == sigquit { // there, that signal may ask a JVM for its threads
+		argv = append([]string{"env", podVariable}, argv...)
 	}
 	return slices.Concat(argv, lease, []string{"--"})
 }
@@ -246,7 +278,9 @@ func (r scriptRun) disturb(ctx context.Context, d disturbance, toRedis *link.Lin
 			_ = syscall.Kill(guard, syscall.SIGTERM)
 		}
 	default:
-		signals := map[disturbance]syscall.Signal{sigterm: syscall.SIGTERM, sigint: syscall.SIGINT, sighup: syscall.SIGHUP}
+		signals := map[disturbance]syscall.Signal{
+			sigterm: syscall.SIGTERM, sigint: syscall.SIGINT, sighup: syscall.SIGHUP, sigquit: syscall.SIGQUIT,
+		}
 		_ = syscall.Kill(guard, signals[d])
 	}
 }
