@@ -41,7 +41,7 @@ func (c *Cluster) Candidates(ctx context.Context, namespace string) ([]Candidate
 			return nil, err
 		}
 		for _, pod := range pods {
-			candidate := newCandidate(pod)
+			candidate := NewCandidate(pod)
 			if !seen[candidate.ID()] && !podview.Finished(pod) {
 				found = append(found, candidate)
 			}
@@ -54,12 +54,18 @@ func (c *Cluster) Candidates(ctx context.Context, namespace string) ([]Candidate
 	return found, nil
 }
 
-func newCandidate(pod *corev1.Pod) Candidate {
+// NewCandidate reads a Pod. The Pod may lack the sidecar.
+func NewCandidate(pod *corev1.Pod) Candidate {
 	c := Candidate{Pod: pod, Workload: pod.Namespace + "/" + podview.WorkloadName(pod)}
 	c.Sidecar = cmp.Or(podview.Named(pod.Spec.InitContainers, podview.ContainerName),
 		podview.Named(pod.Spec.Containers, podview.ContainerName))
 	c.Lock = cmp.Or(podview.LockName(pod), c.Workload)
 	return c
+}
+
+// Alive returns the Pods that are not being deleted.
+func Alive(pods []Candidate) []Candidate {
+	return slices.DeleteFunc(slices.Clone(pods), func(c Candidate) bool { return c.DeletionTimestamp != nil })
 }
 
 // ID returns the Pod's namespace and name.

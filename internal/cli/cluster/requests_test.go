@@ -50,7 +50,7 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (s *apiServer) connect(t *testing.T) *Cluster {
 	c := &Cluster{}
-	if err := c.connect(&rest.Config{Host: "http://127.0.0.1:1", Transport: s}); err != nil {
+	if err := c.Use(&rest.Config{Host: "http://127.0.0.1:1", Transport: s}); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -59,7 +59,7 @@ func (s *apiServer) connect(t *testing.T) *Cluster {
 // running returns Pods with the names 0, 1 and so on. Each has its own namespace.
 func running(count int, keys map[string]string) (candidates []Candidate) {
 	for n := range count {
-		candidates = append(candidates, newCandidate(&corev1.Pod{
+		candidates = append(candidates, NewCandidate(&corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{
 				Namespace: fmt.Sprint("team-", n), Name: fmt.Sprint(n), Annotations: keys,
 				Labels: map[string]string{annotations.Injected: annotations.True},

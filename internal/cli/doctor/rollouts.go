@@ -11,6 +11,7 @@ import (
 	"github.com/podlease/podlease/internal/admission/advice"
 	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/cli/diagnosis"
+	"github.com/podlease/podlease/internal/cli/release"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -88,7 +89,8 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 		e.report(rolloutHangs, diagnosis.Warning, deleteOldPod(left[0]),
 			"the newest revision of %s has no Pod, because it waits for the failed %s", workload, some(idsOf(left)))
 	case !works && e.lasts(rolloutHangs, workload, true):
-		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(pods, newest, e.WayBack(ctx, owner, nil)),
+		wayBack := release.WayBack(ctx, e.Cluster, owner, nil)
+		e.report(rolloutHangs, diagnosis.Warning, adviceAfterReplacement(pods, newest, wayBack),
 			"no Pod of %s works yet, although another revision has replaced the failed one of %s",
 			workload, some(idsOf(allFailed)))
 	case works && len(left) > 0 && e.lasts(rolloutHangs, left[0].ID(), all(pods, cluster.Member.IsOverdue)):
@@ -99,7 +101,7 @@ func (e *examination) failedTrial(ctx context.Context, pods []cluster.Member, wo
 		return
 	}
 
-	remedy := "correct the command, or " + e.WayBack(ctx, owner, cluster.CandidatesOf(pods))
+	remedy := "correct the command, or " + release.WayBack(ctx, e.Cluster, owner, cluster.CandidatesOf(pods))
 	if !certain { // the user may have gone back already, and a second undo would restore the failed revision
 		remedy = "if the workload still has that revision, correct the command, and otherwise delete that Pod"
 	}

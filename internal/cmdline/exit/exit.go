@@ -21,7 +21,7 @@ const (
 	Other         = 1
 	Settings      = 2
 	Unfit         = 3   // too many nodes are ineligible for a quorum
-	TrialFailed   = 3   // podlease wait, which asks no node: the release has failed its trial
+	ReleaseFailed = 3   // podlease wait, which asks no node: the release does not work, so roll back
 	Lost          = 42  // the lease was lost, with --on-loss=exit
 	NotRecorded   = 74  // the command has exited with 0, but its run is not recorded (EX_IOERR)
 	GaveUp        = 75  // the lease was not available in time, so the command has not run (EX_TEMPFAIL)

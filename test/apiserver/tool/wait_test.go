@@ -6,6 +6,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -55,9 +56,21 @@ var _ = Describe("podlease wait", func() {
 			"reason": "no verdict within 1s: Pod web-b cannot take over: too few Redis nodes answer its sidecar",
 		}))
 
-		r = podleaseAs(ctx, reader(ctx, ns), ns, "wait", "deployment/web")
-		Expect(r.code).To(BeZero(), r.stderr)
-		Expect(r.stdout).To(HavePrefix("note: you may not get deployment/web"))
+		token := reader(ctx, ns)
+		r = podleaseAs(ctx, token, ns, "wait", "deployment/web")
+		Expect(r.code).To(Equal(1), r.stdout)
+		Expect(r.stderr).To(ContainSubstring("allow get on deployments.apps in namespace " + ns))
+
+		role, err := admin.RbacV1().Roles(ns).Get(ctx, "reader", metav1.GetOptions{})
+		Expect(err).NotTo(HaveOccurred())
+		role.Rules = append(role.Rules, rbacv1.PolicyRule{
+			APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"get"},
+		})
+		Expect(admin.RbacV1().Roles(ns).Update(ctx, role, metav1.UpdateOptions{})).Error().NotTo(HaveOccurred())
+		Eventually(ctx, func() int { // the API server learns a new right a moment later
+			r = podleaseAs(ctx, token, ns, "wait", "deployment/web")
+			return r.code
+		}).Should(BeZero())
 		Expect(r.stdout).To(HaveSuffix("the release of deployment/web works: Pod web-a is active and Ready\n"))
 
 		Expect(podlease(ctx, "__complete", "wait", "-n", ns, "w").stdout).To(HavePrefix(ns + "/web\n"))

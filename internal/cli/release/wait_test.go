@@ -1,10 +1,9 @@
-package cluster
+package release
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -12,208 +11,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/podlease/podlease/internal/cli/cluster"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
-
-// shop is an API server with the workload shop/web, whose revisions are 1, 2 and so on. It refuses pods/proxy.
-type shop struct {
-	mu       sync.Mutex
-	began    time.Time
-	kind     string
-	revision int // of the template
-	pods     []*corev1.Pod
-	replicas int32
-	edit     func(object map[string]any) // changes the workload's JSON
-	refuses  func(path string) int       // returns a status, or 0
-	listed   int                         // counts the Pods in all replies
-}
-
-type podEdit = func(*corev1.Pod)
-
-// set replaces the Pod with the name, or adds it as a proven, Ready standby.
-func (s *shop) set(name string, revision int, edits ...podEdit) {
-	s.remove(name)
-	hash := fmt.Sprint(revision)
-	owner := metav1.OwnerReference{APIVersion: "apps/v1", Kind: s.kind, Name: "web", Controller: new(true)}
-	marks := map[string]string{
-		"app": "web", annotations.Injected: "true", annotations.Role: "standby", annotations.LockHash: "web",
-		appsv1.ControllerRevisionHashLabelKey: hash, podview.TemplateGeneration: hash,
-	}
-	if s.kind == "Deployment" {
-		owner.Kind, owner.Name, marks["pod-template-hash"] = "ReplicaSet", "web-"+hash, hash
-	}
-	flags := []string{podview.RequireCommandFlag, "--lock=shop/web"}
-	runs := corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}
-	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, UID: types.UID(name + hash), Labels: marks,
-			CreationTimestamp: metav1.NewTime(s.began.Add(time.Duration(revision-10) * time.Second)),
-			OwnerReferences:   []metav1.OwnerReference{owner},
-			Annotations:       map[string]string{annotations.Status: `{"lock":"shop/web","app":"app"}`},
-		},
-		Spec: corev1.PodSpec{
-			InitContainers: []corev1.Container{{Name: "podlease", Args: flags}},
-			Containers:     []corev1.Container{{Name: "app"}},
-			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: annotations.CommandWorks}},
-		},
-		Status: corev1.PodStatus{
-			Phase: corev1.PodRunning, PodIP: "10.0.0.1",
-			Conditions: []corev1.PodCondition{
-				{Type: annotations.CommandWorks, Status: "True", Reason: annotations.TrialPassed},
-				{Type: corev1.PodReady, Status: "True"},
-			},
-			InitContainerStatuses: []corev1.ContainerStatus{{Name: "podlease", Ready: true, Started: new(true), State: runs}},
-			ContainerStatuses:     []corev1.ContainerStatus{{Name: "app", Ready: true, State: runs}},
-		},
-	}
-	for _, edit := range edits {
-		edit(pod)
-	}
-	s.pods = append(s.pods, pod)
-}
-
-func (s *shop) remove(name string) {
-	s.pods = slices.DeleteFunc(s.pods, func(p *corev1.Pod) bool { return p.Name == name })
-}
-
-func active(p *corev1.Pod) {
-	p.Labels[annotations.Role] = annotations.RoleActive
-	p.Annotations[annotations.ActiveSince] = time.Now().Format(time.RFC3339)
-}
-
-func notReady(p *corev1.Pod) {
-	p.Status.Conditions[1] = corev1.PodCondition{Type: corev1.PodReady, Status: "False", Reason: "ContainersNotReady"}
-}
-
-func annotated(key, value string) podEdit { return func(p *corev1.Pod) { p.Annotations[key] = value } }
-
-func deleting(p *corev1.Pod) { p.DeletionTimestamp = new(metav1.Now()) }
-
-func ended(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded }
-
-func asks(p *corev1.Pod) {
-	p.Spec.ReadinessGates, p.Status.Conditions[0] = nil, corev1.PodCondition{}
-	p.Spec.InitContainers[0].Args = p.Spec.InitContainers[0].Args[1:]
-}
-
-// judged gives the Pod an unproven condition beside an old Pod that can take over.
-func judged(reason, message string, record podview.Trial) podEdit {
-	return func(p *corev1.Pod) {
-		p.Status.Conditions[0] = corev1.PodCondition{
-			Type: annotations.CommandWorks, Status: "False", Reason: reason, Message: message,
-		}
-		record.CanFail = true
-		p.Annotations[annotations.Trial] = record.String()
-		notReady(p)
-	}
-}
-
-var (
-	notTried   = judged("CommandNotTried", "", podview.Trial{})
-	onTrial    = judged("CommandOnTrial", "", podview.Trial{})
-	neverReady = judged(annotations.CommandNotReady, "The command did not become ready", podview.Trial{})
-	sharesFate = judged(annotations.CommandFailed, "", podview.Trial{})
-)
-
-func exited(from, to time.Time) podEdit {
-	return func(p *corev1.Pod) {
-		p.Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
-			ExitCode: 1, StartedAt: metav1.NewTime(from), FinishedAt: metav1.NewTime(to),
-		}
-	}
-}
-
-func (s *shop) workload() map[string]any {
-	var updated, total int
-	for _, p := range s.pods {
-		if p.DeletionTimestamp == nil && !podview.Finished(p) && p.Labels["app"] == "web" {
-			total++
-			if p.Labels[appsv1.ControllerRevisionHashLabelKey] == fmt.Sprint(s.revision) {
-				updated++
-			}
-		}
-	}
-	object := map[string]any{
-		"apiVersion": "apps/v1", "kind": s.kind,
-		"metadata": map[string]any{"namespace": "shop", "name": "web", "generation": 1, "annotations": map[string]any{
-			appsv1.DeprecatedTemplateGeneration: fmt.Sprint(s.revision),
-		}},
-		"spec": map[string]any{
-			"replicas": s.replicas, "selector": map[string]any{"matchLabels": map[string]any{"app": "web"}},
-			"template": map[string]any{"metadata": map[string]any{"annotations": map[string]any{
-				annotations.Mode: "worker", "revision": fmt.Sprint(s.revision),
-			}}},
-		},
-		"status": map[string]any{
-			"observedGeneration": 1, "replicas": total, "updatedReplicas": updated, "updateRevision": fmt.Sprint(s.revision),
-			"desiredNumberScheduled": s.replicas, "currentNumberScheduled": total, "updatedNumberScheduled": updated,
-		},
-	}
-	if s.edit != nil {
-		s.edit(object)
-	}
-	return object
-}
-
-// with returns an edit that sets a field of the workload.
-func with(value any, keys ...string) func(map[string]any) {
-	return func(object map[string]any) {
-		for _, key := range keys[:len(keys)-1] {
-			object = object[key].(map[string]any)
-		}
-		object[keys[len(keys)-1]] = value
-	}
-}
-
-func (s *shop) serve(w http.ResponseWriter, r *http.Request) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	reply := func(v any) { _ = json.NewEncoder(w).Encode(v) }
-	resource := strings.ToLower(s.kind) + "s"
-	switch name := path.Base(r.URL.Path); {
-	case s.refuses != nil && s.refuses(r.URL.Path) != 0:
-		w.WriteHeader(s.refuses(r.URL.Path))
-	case name == "pods":
-		selector, _ := labels.Parse(r.URL.Query().Get("labelSelector"))
-		selected := slices.DeleteFunc(slices.Clone(s.pods), func(p *corev1.Pod) bool {
-			return !selector.Matches(labels.Set(p.Labels))
-		})
-		s.listed += len(selected)
-		reply(map[string]any{"apiVersion": "v1", "kind": "PodList", "items": selected})
-	case strings.HasSuffix(r.URL.Path, resource+"/web") && strings.Contains(r.Header.Get("Accept"), "Metadata"):
-		reply(map[string]any{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata"}) // without the generation
-	case strings.HasSuffix(r.URL.Path, resource+"/web"):
-		reply(s.workload())
-	case name == resource:
-		reply(map[string]any{"apiVersion": "apps/v1", "kind": s.kind + "List", "items": []any{s.workload()}})
-	case name == "replicasets":
-		var sets []metav1.PartialObjectMetadata
-		for revision := 1; revision <= s.revision; revision++ {
-			sets = append(sets, metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
-				Name:            fmt.Sprint("web-", revision),
-				Annotations:     map[string]string{"deployment.kubernetes.io/revision": fmt.Sprint(revision)},
-				OwnerReferences: []metav1.OwnerReference{{Kind: "Deployment", Name: "web", Controller: new(true)}},
-			}})
-		}
-		reply(map[string]any{"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadataList", "items": sets})
-	default:
-		w.WriteHeader(http.StatusForbidden)
-	}
-}
-
-func onlyPods(path string) int {
-	if strings.HasSuffix(path, "/pods") {
-		return 0
-	}
-	return http.StatusForbidden
-}
 
 // stepTime is the time between two steps of a story.
 const stepTime = 3 * time.Second
@@ -228,9 +32,11 @@ type story struct {
 	says    []string // in the states, the reason or the way back
 	// late is the time from the last step to the verdict.
 	late time.Duration
-	// needsWorkload is true if the Pods alone do not show the verdict. kind is empty for all kinds.
-	needsWorkload bool
-	kind          string
+	// needsLists is true if the story needs the right to list ReplicaSets or workloads.
+	needsLists bool
+	kind       string        // empty for all kinds
+	timeout    time.Duration // 0 for the constant
+	untried    bool
 }
 
 func steps(steps ...func(*shop)) []func(*shop) { return steps }
@@ -296,6 +102,9 @@ var (
 		p.Status.InitContainerStatuses[0].Ready = false
 		notReady(p)
 	}
+	stranded = func(p *corev1.Pod) {
+		p.Status.Conditions[1] = corev1.PodCondition{Type: corev1.PodReady, Status: "False"}
+	}
 	ofOtherWorkload = func(p *corev1.Pod) { p.Labels["app"], p.OwnerReferences[0].Name = "other", "other" }
 )
 
@@ -308,25 +117,53 @@ var stories = map[string]story{
 	"an old Pod that has ended counts until it is gone, unless it stays": {
 		steps: steps(both(completes, puts("evicted", 1, ended), puts("old", 1, ended, deleting)),
 			func(s *shop) { s.remove("old") }),
-		verdict: Works, needsWorkload: true,
+		verdict: Works,
 	},
 	"a first installation has a trial too": {
 		steps: steps(func(s *shop) { s.pods = nil }, both(puts("web-0", 1, onTrial, active), puts("web-1", 1, notTried)),
 			both(puts("web-0", 1, active), puts("web-1", 1))),
-		says: []string{"has no Pod", "is in its trial"}, verdict: Works, needsWorkload: true,
+		says: []string{"has no Pod", "is in its trial"}, verdict: Works, needsLists: true,
 	},
 	"a status from before the change does not count": {
 		steps:   steps(edits(with(2, "metadata", "generation")), edits(nil)),
-		verdict: Works, needsWorkload: true,
+		verdict: Works,
 	},
 	"a release whose Pods a quota refuses has not replaced the old one": {
-		steps: steps(func(s *shop) { s.revision = 2 }, completes), verdict: Works, needsWorkload: true,
+		steps: steps(func(s *shop) { s.revision = 2 }, completes), verdict: Works,
 	},
 	"a standby is missing": {
-		steps: steps(func(s *shop) { s.remove("web-1") }, puts("web-1", 1)), verdict: Works, needsWorkload: true,
+		steps: steps(func(s *shop) { s.remove("web-1") }, puts("web-1", 1)), verdict: Works,
 	},
 	"a workload without replicas has nothing to wait for": {
-		steps: steps(func(s *shop) { s.pods, s.replicas = nil, 0 }), verdict: Works, needsWorkload: true,
+		steps: steps(func(s *shop) { s.pods, s.replicas = nil, 0 }), verdict: Works, needsLists: true,
+		kind: "Deployment",
+	},
+	"a DaemonSet fits no machine": {
+		steps: steps(func(s *shop) { s.pods, s.replicas, s.revision = nil, 0, 2 }), says: []string{"no machine fits"},
+		verdict: TimedOut, late: timeout, needsLists: true, kind: "DaemonSet",
+	},
+	"a DaemonSet keeps a Pod on a tainted machine": {
+		steps:   steps(both(puts("web-2", 1), edits(with(1, "status", "numberMisscheduled")))),
+		verdict: Works, kind: "DaemonSet",
+	},
+	"an old Pod stays on a dead machine": {
+		steps: steps(both(completes, puts("dead", 1, deleting)), puts("dead", 1, deleting, stranded)),
+		says:  []string{"dead does not count"}, verdict: Works,
+	},
+	"a StatefulSet does not replace the Pod of a dead machine": {
+		steps: steps(both(releases(active), puts("web-0", 1, deleting, stranded))), verdict: Works, kind: "StatefulSet",
+	},
+	"a DaemonSet does not delete the Pod of a dead machine": {
+		steps: steps(both(releases(active), puts("web-0", 1, stranded))), verdict: Works, kind: "DaemonSet",
+	},
+	"a dead machine does not stand for a missing Pod": {
+		steps: steps(both(releases(active), puts("web-0", 1, stranded), edits(with(1, "status", "numberMisscheduled"))),
+			puts("web-2", 2)),
+		verdict: Works, kind: "DaemonSet",
+	},
+	"a gated Pod that passes its probes awaits the controller": {
+		steps: steps(both(puts("web-0", 1, gated), releases(onTrial, active, gated)), completes),
+		says:  []string{"passes its probes, and awaits the controller"}, verdict: Works,
 	},
 	"the holder must be Ready": {
 		steps: steps(puts("web-0", 1), puts("web-0", 1, active, notReady), puts("web-0", 1, active)),
@@ -348,6 +185,10 @@ var stories = map[string]story{
 	"another workload holds the lock": {
 		steps: steps(both(puts("web-0", 1, skipped), puts("other", 1, active, ofOtherWorkload))), verdict: Works,
 	},
+	"another workload holds the lock, so the release has skipped its trial": {
+		steps: steps(both(puts("web-0", 1, skipped), puts("web-1", 1, skipped), puts("other", 1, active, ofOtherWorkload))),
+		says:  []string{"untried"}, verdict: Works, untried: true,
+	},
 	"a command that has had no trial must work for as long": {
 		steps:   steps(both(puts("web-0", 1, skipped, active), puts("web-1", 1, skipped))),
 		verdict: Works, late: 10 * time.Second,
@@ -360,11 +201,40 @@ var stories = map[string]story{
 	"the correction of a broken release fails too": {
 		steps:   steps(both(func(s *shop) { s.revision = 3 }, puts("web-1", 3, neverReady))),
 		says:    []string{"kubectl rollout undo --namespace shop deployment/web --to-revision=1;"},
-		verdict: Failed, needsWorkload: true, kind: "Deployment",
+		verdict: Failed, needsLists: true, kind: "Deployment",
 	},
 	"Helm has made that release": {
 		steps: steps(both(releases(neverReady), edits(with("store", "metadata", "annotations", podview.HelmRelease)))),
-		says:  []string{"helm rollback --namespace shop store"}, verdict: Failed, needsWorkload: true,
+		says:  []string{"helm rollback --namespace shop store"}, verdict: Failed,
+	},
+	"the way back keeps the context, and quotes": {
+		steps: steps(both(releases(neverReady), edits(with("a;b", "metadata", "annotations", podview.HelmRelease)),
+			func(s *shop) { s.selected = cluster.Config{Kubeconfig: "my file", Context: "prod"} })),
+		says:    []string{"helm rollback --kubeconfig 'my file' --kube-context prod --namespace shop 'a;b' REVISION"},
+		verdict: Failed,
+	},
+	"kubectl's way back keeps the context": {
+		steps: steps(both(releases(neverReady), func(s *shop) { s.selected.Context = "prod" })),
+		says:  []string{"kubectl rollout undo --context prod --namespace shop "}, verdict: Failed,
+	},
+	"Argo CD has made that release": {
+		steps: steps(both(releases(neverReady), edits(with("a", "metadata", "annotations", "argocd.argoproj.io/tracking-id")))),
+		says:  []string{"revert the commit, because Argo CD"}, verdict: Failed,
+	},
+	"with gating, the old Pod must be available again": {
+		steps: steps(both(puts("web-0", 1, gated), releases(neverReady, gated)), puts("web-0", 1, gated, active),
+			puts("web-0", 1, active, annotated(annotations.Readiness, annotations.ReadinessActive))),
+		verdict: Failed,
+	},
+	"with ask, the way back avoids an earlier broken release": {
+		steps: steps(both(func(s *shop) { s.revision = 3 }, puts("web-0", 1, asks, active),
+			puts("web-1", 2, asks, lacksImage), puts("web-2", 3, asks, lacksImage))),
+		says: []string{"ImagePullBackOff", "--to-revision=1;"}, needsLists: true, kind: "Deployment",
+		verdict: Failed, timeout: 185 * time.Second, late: 185 * time.Second,
+	},
+	"a StatefulSet keeps a Pod without an image": {
+		steps: steps(releases(notTried, lacksImage)), says: []string{"kubectl delete pod --namespace shop web-1"},
+		verdict: Failed, timeout: 185 * time.Second, late: 185 * time.Second, needsLists: true, kind: "StatefulSet",
 	},
 	"the controller has judged only the Pod beside the one that has crashed": {
 		steps: steps(both(releases(onTrial, exited(time.Time{}, time.Time{})), puts("web-2", 2, sharesFate)),
@@ -396,7 +266,7 @@ var stories = map[string]story{
 	},
 	"the failed Pod of an undone release is no failure": {
 		steps:   steps(puts("web-1", 2, neverReady), puts("web-1", 1)),
-		verdict: Works, needsWorkload: true,
+		verdict: Works, needsLists: true,
 	},
 
 	"the lock is paused": {
@@ -411,7 +281,7 @@ var stories = map[string]story{
 		steps: steps(trialBegins, both(func(s *shop) { s.revision = 3 }, puts("web-1", 3, neverReady))), verdict: Replaced,
 	},
 	"the workload is deleted": {
-		steps: steps(trialBegins, refusesAll(http.StatusNotFound)), verdict: Replaced, needsWorkload: true,
+		steps: steps(trialBegins, refusesAll(http.StatusNotFound)), verdict: Replaced,
 	},
 	"an autoscaler makes no newer release": {
 		steps:   steps(trialBegins, func(s *shop) { s.replicas = 3 }, both(completes, puts("web-2", 2))),
@@ -419,24 +289,24 @@ var stories = map[string]story{
 	},
 	"the rollout is paused": {
 		steps: steps(func(s *shop) { s.revision, s.edit = 2, with(true, "spec", "paused") }),
-		says:  []string{"spec.paused"}, verdict: KeepsOldPods, needsWorkload: true, kind: "Deployment",
+		says:  []string{"spec.paused"}, verdict: KeepsOldPods, kind: "Deployment",
 	},
 	"a paused rollout has no old Pod": {
 		steps: steps(edits(with(true, "spec", "paused"))), verdict: Works, kind: "Deployment",
 	},
 	"a partition keeps an old Pod": {
 		steps:   steps(both(trialBegins, edits(partition))),
-		verdict: KeepsOldPods, needsWorkload: true, kind: "StatefulSet",
+		verdict: KeepsOldPods, kind: "StatefulSet",
 	},
 	"a partition does not keep an undone canary": {
 		steps:   steps(both(puts("web-1", 2), edits(partition)), puts("web-1", 1)),
-		verdict: Works, needsWorkload: true, kind: "StatefulSet",
+		verdict: Works, kind: "StatefulSet",
 	},
 	"a DaemonSet is updated by hand": {
 		steps: steps(func(s *shop) {
 			s.revision, s.edit = 2, with(map[string]any{"type": "OnDelete"}, "spec", "updateStrategy")
 		}),
-		verdict: KeepsOldPods, needsWorkload: true, kind: "DaemonSet",
+		verdict: KeepsOldPods, kind: "DaemonSet",
 	},
 	"the API server restarts": {
 		steps: steps(trialBegins, refusesAll(http.StatusServiceUnavailable), refusesAll(http.StatusForbidden),
@@ -462,7 +332,7 @@ func newShop(kind string) *shop {
 }
 
 // tell runs the steps, and a wait for a name beside them. It returns how long after the last step the wait ends.
-func (s *shop) tell(t *testing.T, name string, steps []func(*shop)) (ReleaseState, []string, time.Duration, error) {
+func (s *shop) tell(t *testing.T, name string, steps []func(*shop)) (State, []string, time.Duration, error) {
 	steps[0](s)
 	last := time.Now().Add(time.Duration(len(steps)-1) * stepTime)
 	var teller sync.WaitGroup
@@ -476,9 +346,9 @@ func (s *shop) tell(t *testing.T, name string, steps []func(*shop)) (ReleaseStat
 		}
 	})
 	var lines []string
-	wait := Wait{Scope: Scope{Namespace: "shop"}, Name: name, Timeout: new(timeout)}
+	wait := Wait{Scope: cluster.Scope{Namespace: "shop"}, Name: name, Timeout: new(cmp.Or(s.timeout, timeout))}
 	wait.Print = func(line string) { lines = append(lines, line) }
-	state, err := wait.Run(t.Context(), (&apiServer{serve: s.serve}).connect(t))
+	state, err := wait.Run(t.Context(), s.connect(t))
 	return state, lines, time.Since(last), err
 }
 
@@ -489,9 +359,9 @@ func TestAWaitEndsWithTheRightVerdictInTime(t *testing.T) {
 				continue
 			}
 			t.Run(name+"/"+kind, func(t *testing.T) { story.check(t, kind, nothing) })
-			if !story.needsWorkload {
-				t.Run(name+"/only the Pods of a "+kind, func(t *testing.T) {
-					story.check(t, kind, func(s *shop) { s.refuses = onlyPods })
+			if !story.needsLists {
+				t.Run(name+"/without lists of a "+kind, func(t *testing.T) {
+					story.check(t, kind, func(s *shop) { s.refuses = withoutLists })
 				})
 			}
 		}
@@ -501,12 +371,16 @@ func TestAWaitEndsWithTheRightVerdictInTime(t *testing.T) {
 func (story story) check(t *testing.T, kind string, prepare func(*shop)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(kind)
+		s.timeout = story.timeout
 		prepare(s)
 		state, lines, after, err := s.tell(t, "web", story.steps)
 		said := strings.Join(slices.Concat(lines, []string{state.Reason, state.WayBack}), "\n")
 		if err != nil || state.Verdict != story.verdict || after < story.late || after > story.late+2*time.Second {
 			t.Fatalf("got %q and the error %v, %v after the last step; want %q after %v\n%s",
 				state.Verdict, err, after, story.verdict, story.late, said)
+		}
+		if state.Untried != story.untried {
+			t.Errorf("untried is %v\n%s", state.Untried, said)
 		}
 		for _, want := range story.says {
 			if !strings.Contains(said, want) {
@@ -519,24 +393,36 @@ func (story story) check(t *testing.T, kind string, prepare func(*shop)) {
 	})
 }
 
-// The controller needs up to 10 s to see the undo of a StatefulSet, and a second rollback would bring the fault back.
-func TestThePodsAloneDoNotMakeAnUndoneReleaseFail(t *testing.T) {
+func TestAWaitNamesTheRightToGetItsWorkload(t *testing.T) {
+	s := newShop("StatefulSet")
+	s.refuses = func(path string) int {
+		if strings.HasSuffix(path, "/pods") {
+			return 0
+		}
+		return http.StatusForbidden
+	}
+	_, _, _, err := s.tell(t, "web", steps(nothing))
+	if want := "allow get on statefulsets.apps in namespace shop"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("got the error %v, want %q", err, want)
+	}
+}
+
+func TestAWaitForALockSeesItsWorkloadWithoutPods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newShop("StatefulSet")
-		s.refuses = onlyPods
-		time.AfterFunc(10*time.Second, func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.set("web-1", 1)
+		s := newShop("Deployment")
+		s.pods, s.edit = nil, with("shop/stock", "spec", "template", "metadata", "annotations", annotations.Lock)
+		s.set("other", 1, active, ofOtherWorkload, func(p *corev1.Pod) {
+			p.Spec.InitContainers[0].Args[1] = "--lock=shop/stock"
 		})
-		if state, _, _, err := s.tell(t, "web", steps(puts("web-1", 2, neverReady))); err != nil || state.Verdict == Failed {
-			t.Errorf("got %+v and the error %v", state, err)
+		found, err := s.connect(t).FindRollouts(t.Context(), cluster.Scope{Namespace: "shop"}, "stock")
+		if len(found) != 2 || found[1].Target() != "deployment/web" {
+			t.Errorf("got %v and the error %v, want both workloads of the lock", found, err)
 		}
 	})
 }
 
 func TestAWaitListsOtherLocksOnlyAtItsEnds(t *testing.T) {
-	for _, refuses := range []func(string) int{nil, onlyPods} {
+	for _, refuses := range []func(string) int{nil, withoutLists} {
 		synctest.Test(t, func(t *testing.T) {
 			const others = 100
 			s := newShop("Deployment")
@@ -583,12 +469,12 @@ func TestTheDefaultTimeoutAllowsForBothTrialsOfASlowApp(t *testing.T) {
 	both(trialBegins, releases(onTrial, active, func(p *corev1.Pod) {
 		p.Spec.Containers[0].StartupProbe = &corev1.Probe{PeriodSeconds: 10, FailureThreshold: 120}
 	}))(s)
-	releases, err := (&apiServer{serve: s.serve}).connect(t).findReleases(t.Context(), Scope{}, "shop/web")
+	followers, err := (&Wait{Name: "shop/web"}).find(t.Context(), s.connect(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	judgeAll(t.Context(), releases)
-	if got, want := (&Wait{}).limit(releases), ProgressDeadline+41*time.Minute; got < want || got > want+time.Minute {
+	lookAtAll(t.Context(), followers, false)
+	if got, want := (&Wait{}).limit(followers), cluster.ProgressDeadline+41*time.Minute; got < want || got > want+time.Minute {
 		t.Errorf("the timeout is %v, want about %v", got, want)
 	}
 }
