@@ -42,6 +42,7 @@ func TestABypassedForwarderIsRefused(t *testing.T) {
 		s := generate(t)
 		s.mode, s.forward, s.proxy, s.target = "server", "listed", "nginx", "number"
 		s.second, s.metrics, s.governing = "", "", "absent" // no client reaches the app directly
+		s.service = t.pick("service", "address", "address", "headless", "unready", "local")
 		w := s.build()
 		if harms := w.harmsSince(s.withoutMode(), true); len(harms) > 0 {
 			t.meet("harmful")

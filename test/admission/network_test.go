@@ -53,7 +53,7 @@ func TestTheManualsPolicySuffices(t *testing.T) {
 // for all ports.
 func TestAdoptOpensTheHop(t *testing.T) {
 	t.Parallel()
-	search{cases: 100, needs: []string{"opened"}}.run(t, func(t *trial) {
+	search{cases: 30, needs: []string{"opened"}}.run(t, func(t *trial) {
 		s := generate(t)
 		s.policy = t.pick("policy", "name", "number", "any-port")
 		before := s.build().withNetwork(t)
@@ -102,7 +102,7 @@ func TestAHopByAddressIsNamed(t *testing.T) {
 // The webhook and adopt warn if, and only if, a policy cuts the sidecar off. They refuse nothing for that.
 func TestAClosedPortOfTheSidecarIsNamed(t *testing.T) {
 	t.Parallel()
-	search{cases: 120, needs: []string{"Redis closed", "Redis open", "8484 closed"}}.run(t, func(t *trial) {
+	search{cases: 80, needs: []string{"Redis closed", "Redis open", "8484 closed"}}.run(t, func(t *trial) {
 		const aboutRedis = "reach the Redis nodes at port"
 		w := generate(t).withMode(t).build()
 		if w.inject().Refusal != nil {

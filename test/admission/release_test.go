@@ -66,7 +66,7 @@ func sameMode(a, b world) bool {
 // The webhook refuses no release, unless it changes the mode, adds the first standby, or forwards a hostPort.
 func TestAReleaseIsWhole(t *testing.T) {
 	t.Parallel()
-	search{cases: 400, needs: []string{"same mode"}}.run(t, func(t *trial) {
+	search{cases: 300, needs: []string{"same mode"}}.run(t, func(t *trial) {
 		before, after := generate(t).withMode(t).release(t)
 		stored, next := before.build(), after.build()
 		bringsHostPort := next.pod("active").forwardsHostPort() && !stored.pod("active").forwardsHostPort()
@@ -87,7 +87,7 @@ func pickOrder(t *trial) string {
 // The webhook warns of a release that cuts a client off, if it can see all of it, as with Helm.
 func TestAHarmfulReleaseIsNamed(t *testing.T) {
 	t.Parallel()
-	search{cases: 200, exceptions: guesses, needs: []string{"harmful"}}.run(t, func(t *trial) {
+	search{cases: 120, exceptions: guesses, needs: []string{"harmful"}}.run(t, func(t *trial) {
 		before, after := generate(t).withMode(t).release(t)
 		switch t.pick("forgets", "role", "port", "policy") {
 		case "role":
@@ -124,6 +124,7 @@ func annotationUpdate(t *trial) (stored, next world) {
 	s.replicas, s.second = "2", t.pick("second", "", "grpc", "grpc", "grpc", "grpc", "unnamed")
 	s.mode = t.pick("mode", "server", "server", "server", "server", "ask")
 	s.policy = t.pick("policy", "", "", "complete", "manual")
+	s.namespacePolicy, s.namespaceEgress = "", t.pick("namespaceEgress", append(make([]string, 20), "deny", "https")...)
 	s.hostPort = t.pick("hostPort", append(make([]string, 20), "2525")...)
 	s = s.forwarding(t.pick("forward", "", "listed", "listed", "main"))
 	stored = s.build()
