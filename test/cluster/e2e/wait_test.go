@@ -49,8 +49,8 @@ var (
 	exitsAtOnce  = badRelease{"args={unknown}", 3, []string{"repeats the trial", "ended with code 1"}}
 	wrongPort    = badRelease{"livenessPort=9", 3, []string{"repeats the trial", "The liveness probe"}}
 	noProgram    = badRelease{"copiedCommand=/entry", 3, []string{"podlease.io/command", "entrypoint may have changed"}}
-	noImage      = badRelease{"image=localhost/missing:1", 1, []string{"no verdict within", "container app"}}
-	// Without a trial, no failure is final.
+	// A timeout of 30 s is too short for a verdict on these two.
+	noImage         = badRelease{"image=localhost/missing:1", 1, []string{"no verdict within", "container app"}}
 	askNeverListens = badRelease{neverListens.values, 1, []string{"no verdict within", "is not Ready"}}
 )
 
@@ -80,7 +80,9 @@ func waitStories() (stories []story) {
 	for _, helm := range []string{"helm", "helm4"} {
 		stories = append(stories, story{"wait-" + helm, "in the guide's pipeline, with " + helm, pipelineWith(helm)})
 	}
-	return append(stories, story{"wait-runbook", "in the runbook's steps that bring podlease back", bringsPodleaseBack})
+	return append(stories,
+		story{"wait-sequence", "in the guide's pipeline, for a missing image and then a crash", outlastsTwoBadReleases},
+		story{"wait-runbook", "in the runbook's steps that bring podlease back", bringsPodleaseBack})
 }
 
 // releases deploys one version of testdata/releases after the other.
@@ -176,33 +178,54 @@ func (r *releases) pass(bad []badRelease) {
 	recovers()
 }
 
-// pipelineWith runs the pipeline of the recipes for a good release, a bad one, and one that gets no verdict.
+// installPipeline installs a gated release. It returns a function that runs the pipeline of the recipes with
+// further values, and expects an exit code.
+func (a *app) installPipeline(helm string) func(values string, code int) {
+	program, err := exec.LookPath(helm)
+	a.Expect(err).NotTo(HaveOccurred())
+	a.Expect(os.CopyFS(filepath.Join(a.dir, "chart"), os.DirFS("testdata/releases"))).To(Succeed())
+	a.write("pipeline", a.recipe("A pipeline", "sh"))
+	a.run(helm, "install", "shop", "testdata/releases", "--set=gated=true")
+	a.run(podleaseTool, "wait", "orders")
+
+	return func(values string, code int) {
+		a.write("values.yaml", "gated: true\n"+values)
+		// A subshell before || would ignore the script's set -e. With the stop signal, adopt asks no registry.
+		a.shell(fmt.Sprintf("cd %s; helm() { %s \"$@\"; }; export PODLEASE_STOP_SIGNAL=TERM; set +e; "+
+			"(. ./pipeline); test $? = %d", a.dir, program, code))
+	}
+}
+
+// pipelineWith runs the pipeline for a good release, a bad one, and one that gets no verdict.
 func pipelineWith(helm string) func(*app) {
 	return func(a *app) {
-		program, err := exec.LookPath(helm)
-		a.Expect(err).NotTo(HaveOccurred())
-		a.Expect(os.CopyFS(filepath.Join(a.dir, "chart"), os.DirFS("testdata/releases"))).To(Succeed())
-		a.write("pipeline", a.recipe("A pipeline", "sh"))
-		pipeline := func(values string, code int) {
-			a.write("values.yaml", "gated: true\n"+values)
-			// A subshell before || would ignore the script's set -e.
-			a.shell(fmt.Sprintf("cd %s; helm() { %s \"$@\"; }; set +e; (. ./pipeline); test $? = %d",
-				a.dir, program, code))
-		}
-
-		a.run(helm, "install", "shop", "testdata/releases", "--set=gated=true")
-		a.run(podleaseTool, "wait", "orders")
+		pipeline := a.installPipeline(helm)
 		pipeline("version: 2", 0)
 		a.expectWorks(2)
 
 		pipeline("version: 3\nargs: [start, 1h]", 1)
 		a.Expect(a.run(helm, "history", "shop")).To(ContainSubstring("Rollback to 2"))
-		a.run(podleaseTool, "wait", "orders")
 		a.expectWorks(2)
 
 		a.run(podleaseTool, "pause", "orders")
 		pipeline("version: 4", 1)
 		a.Expect(strings.Count(a.run(helm, "history", "shop"), "Rollback to")).To(Equal(1))
+	}
+}
+
+// outlastsTwoBadReleases wants the same good Pod to work after each of them.
+func outlastsTwoBadReleases(a *app) {
+	pipeline := a.installPipeline("helm")
+	holder := func() string {
+		return a.kubectl("get", "pods", "--output=name", "--selector="+annotations.Role+"="+annotations.RoleActive)
+	}
+	good := holder()
+
+	for n, values := range []string{"version: 2\nimage: localhost/missing:1", "version: 3\nargs: [unknown]"} {
+		pipeline(values, 1)
+		a.Expect(strings.Count(a.run("helm", "history", "shop"), "Rollback to")).To(Equal(n + 1))
+		a.expectWorks(1)
+		a.Expect(holder()).To(Equal(good))
 	}
 }
 

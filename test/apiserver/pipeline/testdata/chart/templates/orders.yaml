@@ -1,0 +1,38 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: orders
+data:
+  config: {{ .Values.config }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: orders
+spec:
+  {{- if eq .Values.strategy "recreate" }}
+  replicas: 1
+  strategy: {type: Recreate}
+  {{- else if eq .Values.strategy "gated" }}
+  replicas: 2
+  minReadySeconds: 10
+  strategy: {rollingUpdate: {maxUnavailable: 1}}
+  {{- else }}
+  replicas: 2
+  {{- end }}
+  selector:
+    matchLabels: {app: orders}
+  template:
+    metadata:
+      labels: {app: orders, version: "{{ .Values.version }}", release: {{ .Values.release }}}
+      annotations:
+        checksum/config: {{ sha256sum .Values.config }}
+        podlease.io/mode: worker
+        {{- if eq .Values.strategy "gated" }}
+        podlease.io/readiness: active
+        {{- end }}
+    spec:
+      containers:
+      - name: app
+        image: 127.0.0.1:1/orders:{{ .Values.version }}
+        command: [/orders]
