@@ -92,6 +92,7 @@ func TestAStoredTrialIsReadWhole(t *testing.T) {
 		"3f9b1bb/pod-trial.yaml": func(r podview.Trial) bool {
 			return slices.Equal(r.Interruptions, []string{string(termEnded)})
 		},
+		"34d33d1f/pod-failed.yaml":        func(r podview.Trial) bool { return !r.Began.IsZero() },
 		"1d8dc42/pod-trial.yaml":          func(r podview.Trial) bool { return r.RepeatAt.After(time.Unix(0, 0)) },
 		"1d8dc42/pod-trial-repeated.yaml": func(r podview.Trial) bool { return r.Repeated != "" },
 	} {
@@ -99,5 +100,18 @@ func TestAStoredTrialIsReadWhole(t *testing.T) {
 		if r := podview.ReadTrial(cached(t, pod)[0]); !isRead(r) || r.String() != pod.Annotations[annotations.Trial] {
 			t.Errorf("%s: read %+v from %s", file, r, pod.Annotations[annotations.Trial])
 		}
+	}
+}
+
+func TestAStoredFailureKeepsItsCause(t *testing.T) {
+	pod := stored.Object[corev1.Pod](t, "34d33d1f/pod-failed.yaml")
+	want := podview.Condition(pod, annotations.CommandWorks)
+	f := facts{
+		pods: cached(t, pod), newest: map[string]revision{workloadOf(pod): {name: podview.Revision(pod)}},
+		roleLabel: annotations.Role, now: want.LastTransitionTime.Add(time.Hour),
+	}
+	got := makePlan(f).conditions[pod.UID]
+	if want.Message == "" || got.Reason != want.Reason || got.Message != want.Message {
+		t.Errorf("the condition becomes %+v, want %+v", got, want)
 	}
 }
