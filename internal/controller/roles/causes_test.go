@@ -85,6 +85,24 @@ func TestTheEventAndTheConditionNameTheCause(t *testing.T) {
 	}
 }
 
+// Each trial stops the work, so the time that a liveness probe adds is spent only once.
+func TestAnExitAfterTheTimeOfTheReadinessProbeIsFinal(t *testing.T) {
+	for term, repeats := range map[time.Duration]bool{20 * time.Second: true, 2 * time.Minute: false} {
+		pod := podNamed("new", ofRevision("r2"), able, probed, worksIs(commandOnTrial), activeFor(term), unready)
+		pod.Spec.Containers[0].LivenessProbe = &corev1.Probe{FailureThreshold: 12}
+		pod.Status.ContainerStatuses[0].State = running(0)
+		writeFor(t, pod)
+
+		pod.Labels[annotations.Role] = annotations.RoleStandby
+		delete(pod.Annotations, annotations.ActiveSince)
+		crashed(1, 0)(pod)
+		events := writeFor(t, pod)
+		if len(events) != 1 || strings.Contains(events[0].text, "repeats the trial") != repeats {
+			t.Errorf("after %v, the events are %q; want a second trial: %t", term, events, repeats)
+		}
+	}
+}
+
 func TestACauseOutlastsTheTermButNotTheFailure(t *testing.T) {
 	pod := podNamed("new", ofRevision("r2"), able, probed, worksIs(commandOnTrial), activeFor(time.Hour), inPostStart)
 	writeFor(t, pod)

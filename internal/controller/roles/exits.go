@@ -41,9 +41,15 @@ func (p *planner) rememberTerm(c candidate) {
 // mayHaveFailedLiveness reports whether the command has never passed its probes, and has run for as long as
 // its liveness probe needs to fail.
 func (c candidate) mayHaveFailedLiveness() bool {
+	ranFor, neverPassed := c.ranFor(), c.works.LastProbeTime.IsZero()
+	return ranFor > 0 && neverPassed && ranFor >= c.app.killedAfter && c.app.ended.Reason != "OOMKilled"
+}
+
+// ranFor returns how long the command has run at most before its last end, or 0 if that is unknown.
+func (c candidate) ranFor() time.Duration {
 	end, began := c.app.ended, c.trial.Began
-	termIsKnown := !began.IsZero() && !began.Before(end.StartedAt.Time)
-	ranFor := end.FinishedAt.Sub(began) + time.Second // the API server stores whole seconds
-	neverPassed := c.works.LastProbeTime.IsZero()
-	return termIsKnown && neverPassed && ranFor >= c.app.killedAfter && end.Reason != "OOMKilled"
+	if end == nil || began.IsZero() || began.Before(end.StartedAt.Time) {
+		return 0
+	}
+	return end.FinishedAt.Sub(began) + time.Second // the API server stores whole seconds
 }

@@ -3,6 +3,7 @@ package roles
 import (
 	"slices"
 
+	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/podview"
 )
 
@@ -18,7 +19,14 @@ func (c candidate) chosenToRepeat() bool { return c.alive && !c.trial.RepeatAt.I
 func (u update) earnsSecondTrial(c candidate, f failure) bool {
 	undecided := c.onTrial() || c.worksReason() == commandNotTried || c.worksReason() == ""
 	wasReady := c.app.mustKeepRunning && !c.works.LastProbeTime.IsZero()
-	return f.reason == commandFailed && undecided && !wasReady && u.mayRepeat()
+	return f.reason == commandFailed && undecided && !wasReady && !c.usedLivenessTime() && u.mayRepeat()
+}
+
+// usedLivenessTime reports whether the command has ended in the time that only its liveness probe has added
+// to the trial. A second trial would double that long outage.
+func (c candidate) usedLivenessTime() bool {
+	limit := podplan.ReadinessLimit(c.Pod)
+	return limit < podplan.StartLimit(c.Pod) && c.ranFor() > limit
 }
 
 func (u update) mayRepeat() bool {
