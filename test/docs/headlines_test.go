@@ -13,7 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/plot"
 )
 
-var update = flag.Bool("update", false, "copy the measured figures to "+performance+" and its plot")
+var update = flag.Bool("update", false, "rewrite the generated parts of the manual, such as the figures in "+performance)
 
 const (
 	performance = "docs/performance.md"
@@ -180,6 +180,6 @@ func expectGenerated(t *testing.T, path, want string) {
 		}
 	}
 	if read(t, root+"/"+path) != want {
-		t.Errorf("%s does not have the measured figures: run go test ./test/docs -update", path)
+		t.Errorf("%s is out of date: run go test ./test/docs -update", path)
 	}
 }
