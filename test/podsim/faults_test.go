@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/candidate"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/internal/lease/permits"
 )
 
@@ -57,7 +58,11 @@ func faults() []fault {
 	return []fault{
 		stepDown, late,
 		{"step down on a failure", 3, func(p *pod) {
-			p.orderLate(func(c *sidecar) { _ = c.order(candidate.Event{Kind: candidate.StepDown, Failed: true, Rest: s}) })
+			e := candidate.Event{Kind: candidate.StepDown, Failed: true, Rest: s}
+			if p.mode == server && p.chance(50) { // an unready app keeps its grace period
+				e.Failed, e.Cause = false, cause.AppUnready
+			}
+			p.orderLate(func(c *sidecar) { _ = c.order(e) })
 		}},
 		ordering("pause", 2, "/v1/pause"),
 		ordering("drain", 3, "/v1/drain"),

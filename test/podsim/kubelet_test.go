@@ -46,6 +46,7 @@ type pod struct {
 	repairs                  []func()
 	disturbedAt              time.Duration // the last fault of a process or a connection
 	frozenAt                 time.Duration // the end of the last freeze of the sidecar or a guard
+	failedAt                 time.Duration // when an unready app has ended the last term; 0 after another end
 	plannedAt                time.Duration // when an order has ended the last term; 0 after another end
 	idleSince, stoppingSince time.Duration // see judgeDelays
 	startDueSince            time.Duration // see judgeStart

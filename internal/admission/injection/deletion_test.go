@@ -35,6 +35,36 @@ func TestSidecarLearnsHowTheKubeletEndsThePod(t *testing.T) {
 	}
 }
 
+func TestSidecarLearnsHowLongTheHookOfAServerSleeps(t *testing.T) {
+	runs := func(words ...string) *corev1.LifecycleHandler {
+		return &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: words}}
+	}
+	sleeps := &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: 1}}
+	for name, tc := range map[string]struct {
+		hook *corev1.LifecycleHandler
+		keys []string
+		want string
+	}{
+		"Kubernetes sleeps":       {hook: sleeps, want: "1s"},
+		"a program sleeps":        {hook: runs("/bin/sleep", "2.5"), want: "2.5s"},
+		"a shell sleeps":          {hook: runs("sh", "-c", `sleep "10s";`), want: "10s"},
+		"beyond the grace period": {hook: runs("sleep", "1m"), want: "30s"},
+		"a variable has the time": {hook: runs("sh", "-c", "sleep $1")},
+		"the hook does more":      {hook: runs("sh", "-c", "sleep 5; nginx -s quit")},
+		"no hook":                 {},
+		"podlease adds its own":   {keys: []string{"on-delete", "drain"}},
+		"a fast hand-over":        {hook: runs("sleep", "5"), keys: []string{"on-delete", "step-down"}},
+		"a worker":                {hook: sleeps, keys: []string{"mode", "worker"}},
+	} {
+		p := pod(append([]string{"mode", "server"}, tc.keys...)...)
+		p.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}
+		p.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: tc.hook}
+		p = inject(t, p).Pod
+		wantSame(t, name, env(sidecar(t, p), "PODLEASE_PRE_STOP_SLEEP"), tc.want)
+		wantSame(t, name+": another call", inject(t, p).Pod, p)
+	}
+}
+
 func TestStopSignalComesFromTheAnnotationOrTheContainer(t *testing.T) {
 	for annotation, want := range map[string]string{"": "SIGQUIT", "INT": "INT"} {
 		p := pod("on-loss", "exec")

@@ -20,8 +20,20 @@ var (
 	newForwarder    = bound{requests: 30, idle: 5 * time.Second, why: "a Pod starts and stops two more containers"}
 )
 
+// abruptRow has an app that exits at once at its signal. Only the sleep of its hook lets a request finish.
+func abruptRow(name, event string, do func(*side)) row {
+	return row{
+		name: "forward-abrupt-" + name, event: event + " of a server that exits at once, with a sleep and requests of 1.5 s",
+		manifest: "forwarded.yaml", patches: []string{sleepHook, container(`env: [{name: ABRUPT, value: "1"}]`)},
+		client: get("/1.5").every(200 * time.Millisecond).within(30 * time.Second), do: do, bound: oneAfterAnother,
+	}
+}
+
 // These rows check that the forwarder costs no request.
 var _ = add(
+	abruptRow("rollout", "rollout", restart),
+	abruptRow("step-down", "step-down", stepDown),
+	abruptRow("delete", "deletion", deleteHolder),
 	row{
 		name: "forward-long-delete", event: "deletion without a mode, with requests of 6 s",
 		manifest: "forwarded.yaml", patches: []string{withoutMode}, controlPatches: []string{sleepHook}, client: longRequests,

@@ -64,14 +64,26 @@ func abruptApp(address string) error {
 		if err != nil {
 			return err
 		}
+		if slices.Contains(os.Args, uploadArgument) {
+			go echoAtEnd(conn)
+			continue
+		}
 		time.AfterFunc(50*time.Millisecond, func() { echo(conn.(*net.TCPConn)) })
 	}
 }
 
 const (
 	gracefulArgument = "graceful" // makes the app run finishCall
+	uploadArgument   = "upload"   // makes it answer with echoAtEnd
 	slowArgument     = "slow"     // makes it outlive SIGTERM too, until SIGUSR1
 )
+
+// echoAtEnd returns all that it has received, after the client's last byte.
+func echoAtEnd(conn net.Conn) {
+	defer conn.Close()
+	request, _ := io.ReadAll(conn)
+	_, _ = conn.Write(request)
+}
 
 // finishCall serves one call like a gRPC server: it announces its end at SIGTERM, and answers later.
 func finishCall(ln net.Listener) error {
@@ -164,6 +176,37 @@ var _ = Describe("A command under podlease exec", func() {
 		Expect(visit(next)).To(Equal(firstIP))
 		expectRest(send(open, "ping"), "ping")
 	})
+})
+
+var _ = Describe("A command whose preStop hook only sleeps", func() {
+	var old, next *forwardtest.Pod
+	var command *child.Process
+
+	// A signal comes after at most 0.25 s, unless it waits for a request.
+	BeforeEach(func() {
+		workload.SidecarArgs = append(workload.SidecarArgs, "--stop-budget=1s", "--grace-period=5m", "--pre-stop-sleep=1m")
+		old, next = pair()
+		command = startUnderExec(old, exec.Command(os.Args[0], uploadArgument))
+		startCommand(next)
+		expectRest(send(connect(next), "first"), "first")
+	})
+
+	DescribeTable("gets its stop signal after a slow request", func(event func(), early, late string) {
+		expectMetric(old, "connections", `state="app"`, 0)
+		upload := send(connect(next), early)
+		expectMetric(old, "connections", `state="app"`, 1)
+		event()
+		time.Sleep(1500 * time.Millisecond)
+		expectRest(send(upload, late), early+late)
+		Eventually(visit).WithArguments(next).Should(Equal(secondIP))
+	},
+		Entry("in a step-down", func() { old.Post("/v1/step-down?for=1h") }, "up", "load"),
+		Entry("if the client has not spoken yet", func() { old.Post("/v1/step-down?for=1h") }, "", "upload"),
+		Entry("in a deletion", func() {
+			old.Post("/v1/retire")
+			Expect(command.Signal(syscall.SIGTERM)).To(Succeed())
+		}, "up", "load"),
+	)
 })
 
 var _ = Describe("A command that has its stop signal", func() {

@@ -1,4 +1,5 @@
-# A server behind the forwarder, which answers /N after N seconds. At SIGTERM it finishes its requests.
+# A server behind the forwarder, which answers /N after N seconds. At SIGTERM it finishes its requests,
+# or with ABRUPT, it exits at once.
 # It begins to listen after START seconds, and then answers 503 for WARM seconds. With BACKLOG, it
 # serves one request at a time, and has a listen queue of that length.
 apiVersion: v1
@@ -34,6 +35,8 @@ data:
     Server.server_bind = http.server.socketserver.TCPServer.server_bind  # without a look-up in DNS
     with Server(("", 8080), Handler) as server:
         signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
+        if "ABRUPT" in os.environ:
+            signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
         server.serve_forever(0.01)
 ---
 apiVersion: apps/v1
