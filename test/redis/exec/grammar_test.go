@@ -160,6 +160,7 @@ func generateScenario(seed uint64, withSSH bool) scenario {
 	if s.disturbance == sigquit { // bash ignores that signal unless it has a trap
 		lines = slices.Concat([]string{hidesSignals}, lines, []string{"sleep 1"})
 		s.marker = "began"
+		s.hasRunID = true // only a record shows that podlease has misjudged the signal
 	}
 
 	steps := strings.NewReplacer("ROUTE", oneOf(dice, routes...), "SOCKET", oneOf(dice, sockets...)).
