@@ -107,7 +107,9 @@ func appStatus(c cluster.Candidate) corev1.ContainerStatus {
 }
 
 func (r rollout) secondTrialHasBegun() bool {
-	return slices.ContainsFunc(r.Pods, func(c cluster.Candidate) bool { return podview.ReadTrial(c.Pod).Repeated == r.Newest })
+	return slices.ContainsFunc(r.Pods, func(c cluster.Candidate) bool {
+		return podview.ReadTrial(c.Pod).Repeated == r.Newest
+	})
 }
 
 // awaitsSecondTrial is false if that trial is due, but its Pod cannot even be a standby, as without its program.

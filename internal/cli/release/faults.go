@@ -153,7 +153,8 @@ func (r rollout) creationFault() fault {
 		inOrder := w.StatefulSet != nil && !w.Parallel()
 		return m.DeletionTimestamp != nil || (inOrder && m.WhyNotReady() != "")
 	}
-	hasEmptyPlace := w.Deployment == nil && len(r.Pods) < int(w.WantedPods) && !slices.ContainsFunc(unasked(r.Pods), holdsUp)
+	hasEmptyPlace := w.Deployment == nil && len(r.Pods) < int(w.WantedPods) &&
+		!slices.ContainsFunc(unasked(r.Pods), holdsUp)
 	if w.Failure == "" && !hasEmptyPlace {
 		return fault{}
 	}

@@ -158,7 +158,9 @@ func haveOneRevision(pods []cluster.Candidate) bool {
 // guessNewest prefers the revision that the controller has on trial, because the youngest Pod may replace an
 // old one. There must be a Pod.
 func guessNewest(pods []cluster.Candidate) string {
-	onTrial := slices.DeleteFunc(cluster.Alive(pods), func(c cluster.Candidate) bool { return !podview.ReadTrial(c.Pod).CanFail })
+	onTrial := slices.DeleteFunc(cluster.Alive(pods), func(c cluster.Candidate) bool {
+		return !podview.ReadTrial(c.Pod).CanFail
+	})
 	if len(onTrial) > 0 {
 		pods = onTrial
 	}

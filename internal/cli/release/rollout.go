@@ -114,7 +114,9 @@ func (r rollout) keepsOldPods() bool {
 	if s := statusOf(w); r.Newest == "" && s.updated == s.total {
 		return false
 	}
-	return slices.ContainsFunc(cluster.Alive(r.old), func(c cluster.Candidate) bool { return !abovePartition(w.StatefulSet, c.Name) })
+	return slices.ContainsFunc(cluster.Alive(r.old), func(c cluster.Candidate) bool {
+		return !abovePartition(w.StatefulSet, c.Name)
+	})
 }
 
 // abovePartition reports whether a StatefulSet replaces the Pod in spite of its partition. set may be nil.

@@ -218,8 +218,9 @@ var stories = map[string]story{
 		says:  []string{"kubectl rollout undo --context prod --namespace shop "}, verdict: Failed,
 	},
 	"Argo CD has made that release": {
-		steps: steps(both(releases(neverReady), edits(with("a", "metadata", "annotations", "argocd.argoproj.io/tracking-id")))),
-		says:  []string{"revert the commit, because Argo CD"}, verdict: Failed,
+		steps: steps(both(releases(neverReady),
+			edits(with("a", "metadata", "annotations", "argocd.argoproj.io/tracking-id")))),
+		says: []string{"revert the commit, because Argo CD"}, verdict: Failed,
 	},
 	"with gating, the old Pod must be available again": {
 		steps: steps(both(puts("web-0", 1, gated), releases(neverReady, gated)), puts("web-0", 1, gated, active),
@@ -474,7 +475,8 @@ func TestTheDefaultTimeoutAllowsForBothTrialsOfASlowApp(t *testing.T) {
 		t.Fatal(err)
 	}
 	lookAtAll(t.Context(), followers, false)
-	if got, want := (&Wait{}).limit(followers), cluster.ProgressDeadline+41*time.Minute; got < want || got > want+time.Minute {
+	got, want := (&Wait{}).limit(followers), cluster.ProgressDeadline+41*time.Minute
+	if got < want || got > want+time.Minute {
 		t.Errorf("the timeout is %v, want about %v", got, want)
 	}
 }

@@ -28,7 +28,8 @@ const machine = "machine"
 func (c *cluster) startMachine(t *testing.T) {
 	meta := metav1.ObjectMeta{Name: machine}
 	ready := corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}
-	_, err := c.admin.CoreV1().Nodes().Create(t.Context(), &corev1.Node{ObjectMeta: meta, Status: ready}, metav1.CreateOptions{})
+	node := &corev1.Node{ObjectMeta: meta, Status: ready}
+	_, err := c.admin.CoreV1().Nodes().Create(t.Context(), node, metav1.CreateOptions{})
 	must(t, err)
 
 	leases := c.admin.CoordinationV1().Leases(corev1.NamespaceNodeLease)
@@ -226,9 +227,11 @@ func (a *app) status() *corev1.Pod {
 		container.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
 		container.RestartCount--
 	case a.release == withoutImage:
-		pod.Status.Phase, container.State.Waiting = corev1.PodPending, &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}
+		pod.Status.Phase = corev1.PodPending
+		container.State.Waiting = &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}
 	default:
-		pod.Status.Phase, container.State.Waiting = corev1.PodPending, &corev1.ContainerStateWaiting{Reason: "PodInitializing"}
+		pod.Status.Phase = corev1.PodPending
+		container.State.Waiting = &corev1.ContainerStateWaiting{Reason: "PodInitializing"}
 	}
 	sidecar := corev1.ContainerStatus{
 		Name: podview.ContainerName, Ready: active || !podview.ReadyWhenActive(pod), Started: new(true),
@@ -256,7 +259,9 @@ func runningSince(t time.Time) corev1.ContainerState {
 }
 
 func setCondition(pod *corev1.Pod, kind corev1.PodConditionType, isTrue bool, reason string) (changed bool) {
-	want := corev1.PodCondition{Type: kind, Status: corev1.ConditionFalse, Reason: reason, LastTransitionTime: metav1.Now()}
+	want := corev1.PodCondition{
+		Type: kind, Status: corev1.ConditionFalse, Reason: reason, LastTransitionTime: metav1.Now(),
+	}
 	if isTrue {
 		want.Status = corev1.ConditionTrue
 	}

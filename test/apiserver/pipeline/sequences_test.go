@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	sequences = flag.Uint64("sequences", 0, "how many sequences run side by side; 15 end with each release under each strategy")
+	sequences = flag.Uint64("sequences", 0, "how many sequences to run; 15 cover each last release and strategy")
 	first     = flag.Uint64("first", 0, "the seed of the first sequence")
 	tree      = flag.String("tree", "", "another checkout, after make build, whose tool and script to test")
 )

@@ -32,6 +32,7 @@ spec:
         podlease.io/readiness: active
         {{- end }}
     spec:
+      serviceAccountName: default # envtest has no admission plugin that sets it
       containers:
       - name: app
         image: 127.0.0.1:1/orders:{{ .Values.version }}
