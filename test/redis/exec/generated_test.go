@@ -179,7 +179,11 @@ func (l laboratory) try(ctx context.Context, s scenario) outcome {
 
 	toRedis := link.Start(GinkgoTB(), l.redis.Addr())
 	plain := l.start(ctx, s, []string{"flock", "lock"}, awaitWork)
-	guarded := l.start(ctx, s, guardOf(s, toRedis.Addr(), "exit"), "{ "+listRoles+"; } >survivors")
+	guard := guardOf(s, toRedis.Addr(), "exit")
+	if s.disturbance == sigquit { // in a container, that signal may only ask a JVM for its threads
+		guard = slices.Concat(l.namespace, guard)
+	}
+	guarded := l.start(ctx, s, guard, "{ "+listRoles+"; } >survivors")
 	guarded.wait("began")
 	// The next holder has another command, so it exits with code 2 if it finds a record. On a busy machine, it can
 	// lose a short lease too, so it waits for the next one.
@@ -249,19 +253,15 @@ func guardOf(s scenario, redis, onLoss string) []string {
 	if s.hasRunID {
 		argv = append(argv, "--run-id=1")
 	}
-	if s.disturbance == sigquit { // there, that signal may ask a JVM for its threads
-		argv = append([]string{"env", podVariable}, argv...)
-	}
 	return slices.Concat(argv, lease, []string{"--"})
 }
 
 func (r scriptRun) disturb(ctx context.Context, d disturbance, toRedis *link.Link) {
 	var guard int
-	for _, first := range exectest.ChildrenOf(r.PID()) {
-		for _, pid := range exectest.ChildrenOf(first) {
-			if exectest.KeeperOf(pid) != 0 {
-				guard = pid
-			}
+	for _, pid := range processes.Descendants(r.PID(), nil) {
+		if exectest.KeeperOf(pid) != 0 {
+			guard = pid
+			break
 		}
 	}
 	if guard == 0 { // the command has ended

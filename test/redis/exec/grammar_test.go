@@ -94,7 +94,7 @@ const (
 	sigterm     disturbance = "SIGTERM to the guard"
 	sigint      disturbance = "SIGINT to the guard"
 	sighup      disturbance = "SIGHUP to the guard"
-	sigquit     disturbance = "SIGQUIT to the guard, in a Pod"
+	sigquit     disturbance = "SIGQUIT to the guard, which is a container's first process"
 	shutdown    disturbance = "SIGTERM to all processes, and later to the guard"
 	leaseLost   disturbance = "a lost lease"
 )
@@ -157,8 +157,9 @@ func generateScenario(seed uint64, withSSH bool) scenario {
 		insert(daemon)
 	}
 	insert(bystander)
-	if s.disturbance == sigquit { // bash ignores that signal unless it has a trap
-		lines = slices.Concat([]string{hidesSignals}, lines, []string{"sleep 1"})
+	if s.disturbance == sigquit { // bash ignores it without a trap, and a container's end kills background work
+		lines = []string{hidesSignals, generateStep(dice, "a", "WORK <../input >@.out", oneOf(dice, plainWork...)), "sleep 1"}
+		sharing = ""
 		s.marker = "began"
 		s.hasRunID = true // only a record shows that podlease has misjudged the signal
 	}
