@@ -38,12 +38,11 @@ func TestTheManualsPolicySuffices(t *testing.T) {
 		}
 		failures := w.failures(true)
 		closed := slices.ContainsFunc(w.clients, func(u user) bool { return failures[u].byPolicy() && !u.scraped })
-		hasName := slices.ContainsFunc(w.ports, func(p port) bool { return p.purpose == "main" && p.name != "" })
-		if closed && hasName { // a hostPort moves to a number that only the name follows
+		if closed {
 			t.fail("the policy shuts clients out", "%v", failures)
 		}
 		said := fmt.Sprint(w.create(), w.plan(adopt.Wish{Check: true}).Warnings)
-		if !closed && (strings.Contains(said, "no NetworkPolicy lets") || strings.Contains(said, "its clients fail")) {
+		if strings.Contains(said, "no NetworkPolicy lets") || strings.Contains(said, "its clients fail") {
 			t.fail("podlease objects", "%s", said)
 		}
 	})

@@ -93,6 +93,11 @@ func (s setup) addChartPolicy(w *world) {
 	switch s.policy {
 	case "manual":
 		spec := manualPolicy().DeepCopy()
+		for _, p := range w.ports {
+			if p.name == "" { // podlease names it
+				forClients = append(forClients, networkingv1.NetworkPolicyPort{Port: new(intstr.FromString(p.forwardName()))})
+			}
+		}
 		spec.Ingress[0].Ports = forClients
 		w.addPolicy("app", *spec)
 		return
