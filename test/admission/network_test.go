@@ -116,7 +116,8 @@ func TestAClosedPortOfTheSidecarIsNamed(t *testing.T) {
 		}
 		// adopt does not know podlease's namespace, so a rule for any other one may be meant for it.
 		mayBeMeant := t.drawn.includes("egress=database") || t.drawn.includes("namespaceEgress=dns-pods")
-		if warned := strings.Contains(fmt.Sprint(check.Warnings), aboutRedis); warned != closed && (warned || !mayBeMeant) {
+		warned := strings.Contains(fmt.Sprint(check.Warnings), aboutRedis)
+		if warned != closed && (warned || !mayBeMeant) {
 			t.fail(fmt.Sprint("adopt --check errs, Redis closed: ", closed), "%q", check.Warnings)
 		}
 		if strings.Contains(fmt.Sprint(v.refusal, check.Blockers), aboutRedis) {

@@ -85,7 +85,8 @@ func (s setup) addChartPolicy(w *world) {
 		for _, style := range []string{"name", "number"} {
 			listed := s.policy == style || slices.Contains([]string{"complete", "manual", "short-range"}, s.policy)
 			if listed && p.purpose != "backend" {
-				forClients = append(forClients, networkingv1.NetworkPolicyPort{Protocol: &p.protocol, Port: new(p.target(style))})
+				forClients = append(forClients,
+					networkingv1.NetworkPolicyPort{Protocol: &p.protocol, Port: new(p.target(style))})
 			}
 		}
 	}
@@ -95,7 +96,8 @@ func (s setup) addChartPolicy(w *world) {
 		spec := manualPolicy().DeepCopy()
 		for _, p := range w.ports {
 			if p.name == "" { // podlease names it
-				forClients = append(forClients, networkingv1.NetworkPolicyPort{Port: new(intstr.FromString(p.forwardName()))})
+				forClients = append(forClients,
+					networkingv1.NetworkPolicyPort{Port: new(intstr.FromString(p.forwardName()))})
 			}
 		}
 		spec.Ingress[0].Ports = forClients

@@ -120,9 +120,10 @@ func onlyKey(s *metav1.LabelSelector, key string) *metav1.LabelSelector {
 // server is no Pod, so a rule for all ports of some Pods does not count. A rule that lists the port does,
 // because its Pods may be the API server's tunnel.
 func (w Workload) closedStatusPort(c Cluster) []podplan.Finding {
-	port, _ := strconv.ParseInt(podsettings.ValueIn(w.Pod.Annotations, annotations.HTTPPort), 10, 32)
+	parsed, _ := strconv.ParseInt(podsettings.ValueIn(w.Pod.Annotations, annotations.HTTPPort), 10, 32)
+	port := int32(parsed)
 	mayAdmit := func(r rule) bool {
-		return r.covers(int32(port), portNames{podview.PortName: int32(port)}) &&
+		return r.covers(port, portNames{podview.PortName: port}) &&
 			(len(r.peers) == 0 || len(r.ports) > 0 || slices.ContainsFunc(r.peers, isBlock))
 	}
 	policies := c.isolating(c.endpoint(w.Pod, annotations.RoleActive), ingress)
