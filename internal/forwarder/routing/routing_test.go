@@ -198,3 +198,23 @@ func TestOnlyASignedRedirectChangesTheRoute(t *testing.T) {
 		t.Error("a late redirect replaces the address from the sidecar")
 	}
 }
+
+func TestRequestsGetTheirTimeFromTheEndOfTheSignalsWait(t *testing.T) {
+	for name, c := range map[string]struct{ maxWait, waitsUntil, resetAt time.Duration }{
+		"the signal does not wait":        {30 * s, 0, 11 * s},
+		"it waits for a request":          {30 * s, 3 * s, 13 * s},
+		"a long poll outlasts its wait":   {30 * s, 9 * s, 16 * s},
+		"new clients may wait only a bit": {12 * s, 4 * s, 7 * s},
+	} {
+		m := New(podIP, c.maxWait)
+		permit := protocol.Permit{Term: "term", Stage: protocol.Serving, Deadline: 60 * s, Budget: 2 * s}
+		m.Apply(0, protocol.Order{Permit: permit})
+		permit.Stage, permit.FinishBy = protocol.Finishing, 50*s
+		m.Apply(s, protocol.Order{Permit: permit, PreStopSleep: 20 * s, Grace: 50 * s})
+		m.Waits(s)
+		m.SignalWaits(c.waitsUntil)
+		if m.Decide(c.resetAt-1).OpenTerm == "" || m.Decide(c.resetAt).OpenTerm != "" {
+			t.Errorf("%s: the open connections are not reset at %v", name, c.resetAt)
+		}
+	}
+}

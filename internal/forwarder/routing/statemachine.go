@@ -73,6 +73,7 @@ type StateMachine struct {
 	began, activeUntil time.Duration   // the start and the end of the term
 	hurried            bool            // a new connection cannot wait for the permit's WarmAt
 	overdueAt          time.Duration   // a new connection has waited long enough for the open ones
+	signalDueAt        time.Duration   // the app's stop signal waits for no request after this time
 
 	holder       protocol.Holder
 	fromRedirect bool // holder is from a redirect, and stays until the sidecar knows one
@@ -120,9 +121,13 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 	} else {
 		m.activeUntil = p.Deadline - p.Budget
 	}
+	hadEnded := m.ends() && p.Term == m.permit.Term
 	m.permit = p
 	if !m.ends() { // also after a drain that was resumed
 		m.overdueAt = timing.Never
+	}
+	if !hadEnded {
+		m.signalDueAt = now + min(term.RequestWait(order.PreStopSleep, order.Grace), m.finishWait()/2)
 	}
 }
 
@@ -134,8 +139,16 @@ func (m *StateMachine) ends() bool {
 // Waits records that a new connection waits. The first one counts, even if its client gives up or is refused.
 func (m *StateMachine) Waits(now time.Duration) {
 	if m.ends() {
-		m.overdueAt = min(m.overdueAt, now+min(maxFinishWait, m.maxWait/3))
+		m.overdueAt = min(m.overdueAt, now+m.finishWait())
 	}
+}
+
+func (m *StateMachine) finishWait() time.Duration { return min(maxFinishWait, m.maxWait/3) }
+
+// SignalWaits records that the app's stop signal still waits for a request. Until then, the app takes new
+// requests on its open connections, so their time to finish counts from the end of that wait.
+func (m *StateMachine) SignalWaits(now time.Duration) {
+	m.overdueAt = max(m.overdueAt, min(now, m.signalDueAt)+m.finishWait())
 }
 
 // HurryAfter returns how long a new connection waits for an app that may accept it already.

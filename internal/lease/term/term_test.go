@@ -41,13 +41,15 @@ func TestSchedule(t *testing.T) {
 		"the signal of a planned end waits for requests": {
 			term.Permit{Deadline: 9000 * ms, Budget: budget, FinishBy: 30000 * ms, Forwards: true, RequestWait: 3000 * ms},
 			term.Schedule{
-				Lost: 7000 * ms, Signal: 3000 * ms, SignalAll: 8000 * ms, Kill: 8500 * ms, Reset: 8000 * ms, KillForwarder: 8500 * ms,
+				Lost: 7000 * ms, Signal: 3000 * ms, SignalAll: 8000 * ms, Kill: 8500 * ms,
+				Reset: 8000 * ms, KillForwarder: 8500 * ms,
 			},
 		},
 		"that wait leaves the app the time of a failure": {
 			term.Permit{Deadline: 4000 * ms, Budget: budget, FinishBy: 30000 * ms, Forwards: true, RequestWait: 3000 * ms},
 			term.Schedule{
-				Lost: 2000 * ms, Signal: 2500 * ms, SignalAll: 3000 * ms, Kill: 3500 * ms, Reset: 3000 * ms, KillForwarder: 3500 * ms,
+				Lost: 2000 * ms, Signal: 2500 * ms, SignalAll: 3000 * ms, Kill: 3500 * ms,
+				Reset: 3000 * ms, KillForwarder: 3500 * ms,
 			},
 		},
 		"a planned end has no less than a failure": {
