@@ -87,8 +87,22 @@ func TestTheEventAndTheConditionNameTheCause(t *testing.T) {
 
 // Each trial stops the work, so the time that a liveness probe adds is spent only once.
 func TestAnExitAfterTheTimeOfTheReadinessProbeIsFinal(t *testing.T) {
-	for term, repeats := range map[time.Duration]bool{20 * time.Second: true, 2 * time.Minute: false} {
-		pod := podNamed("new", ofRevision("r2"), able, probed, worksIs(commandOnTrial), activeFor(term), unready)
+	hookHasJustEnded := func(p *corev1.Pod) {
+		p.Status.Conditions = append(p.Status.Conditions, corev1.PodCondition{
+			Type: annotations.ActiveCondition, Status: corev1.ConditionTrue, LastTransitionTime: ago(4 * time.Second),
+		})
+	}
+	for name, c := range map[string]struct {
+		term    time.Duration
+		then    edit
+		repeats bool
+	}{
+		"an early exit":              {20 * time.Second, unready, true},
+		"a late exit":                {2 * time.Minute, unready, false},
+		"an exit after a long hook":  {2 * time.Minute, hookHasJustEnded, true},
+		"an exit during a long hook": {2 * time.Minute, inPostStart, true},
+	} {
+		pod := podNamed("new", ofRevision("r2"), able, probed, worksIs(commandOnTrial), activeFor(c.term), unready, c.then)
 		pod.Spec.Containers[0].LivenessProbe = &corev1.Probe{FailureThreshold: 12}
 		pod.Status.ContainerStatuses[0].State = running(0)
 		writeFor(t, pod)
@@ -97,8 +111,8 @@ func TestAnExitAfterTheTimeOfTheReadinessProbeIsFinal(t *testing.T) {
 		delete(pod.Annotations, annotations.ActiveSince)
 		crashed(1, 0)(pod)
 		events := writeFor(t, pod)
-		if len(events) != 1 || strings.Contains(events[0].text, "repeats the trial") != repeats {
-			t.Errorf("after %v, the events are %q; want a second trial: %t", term, events, repeats)
+		if len(events) != 1 || strings.Contains(events[0].text, "repeats the trial") != c.repeats {
+			t.Errorf("%s: the events are %q; want a second trial: %t", name, events, c.repeats)
 		}
 	}
 }

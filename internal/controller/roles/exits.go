@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/podlease/podlease/internal/cmdline/exit"
 	"github.com/podlease/podlease/internal/pod/annotations"
 	"github.com/podlease/podlease/internal/pod/podview"
@@ -30,12 +32,22 @@ func (c candidate) explainExit() string {
 	return ended + " before it was ready, perhaps because its liveness probe has failed"
 }
 
-// rememberTerm records when the trial began, if a liveness probe can end it. The sidecar removes its own
-// annotation before the kubelet reports the exit.
+// rememberTerm records when the app's time to start began, if a liveness probe can end it. That is after its
+// postStart hook. The sidecar removes its own annotation before the kubelet reports the exit.
 func (p *planner) rememberTerm(c candidate) {
-	if since := c.activeSince(); c.alive && c.app.killedAfter > 0 && !since.IsZero() {
-		p.editTrial(c, func(r *podview.Trial) { r.Began = since.UTC() })
+	began := c.activeSince()
+	if !c.alive || c.app.killedAfter == 0 || began.IsZero() {
+		return
 	}
+	switch active := podview.Condition(c.Pod, annotations.ActiveCondition); {
+	case podview.AwaitsPostStart(c.Pod):
+		began = time.Time{}
+	case active.Status == corev1.ConditionTrue:
+		began = latest(began, active.LastTransitionTime.Time)
+	default: // the term begins or ends
+		began = latest(began, c.trial.Began)
+	}
+	p.editTrial(c, func(r *podview.Trial) { r.Began = began.UTC() })
 }
 
 // mayHaveFailedLiveness reports whether the command has never passed its probes, and has run for as long as
