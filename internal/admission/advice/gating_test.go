@@ -37,11 +37,10 @@ func probingRole(d *appsv1.Deployment) *appsv1.Deployment {
 }
 
 func TestOnlyTheWriteThatBringsAProbeOfTheRoleIsRefusedForItsRollout(t *testing.T) {
-	endless := probingRole(deployment(2, nil))
+	endless, one := probingRole(deployment(2, nil)), probingRole(deployment(1, nil))
 	ordered := &appsv1.StatefulSet{ObjectMeta: named, Spec: appsv1.StatefulSetSpec{
 		Replicas: new(int32(2)), Template: endless.Spec.Template,
 	}}
-	daemons := &appsv1.DaemonSet{ObjectMeta: named, Spec: appsv1.DaemonSetSpec{Template: endless.Spec.Template}}
 	for name, c := range map[string]struct {
 		stored, written any
 		want            string
@@ -49,14 +48,13 @@ func TestOnlyTheWriteThatBringsAProbeOfTheRoleIsRefusedForItsRollout(t *testing.
 		"a creation":                        {nil, endless, "refused"},
 		"a creation of an ordered set":      {nil, ordered, "refused"},
 		"an update adds the probe":          {deployment(2, nil), endless, "refused"},
-		"an update adds the sidecar":        {probingRole(deployment(2, nil, "inject", "false")), endless, "refused"},
+		"an update adds the sidecar":        {probingRole(deployment(2, nil, "inject", "false")), endless, "warned"},
 		"an update keeps the probe":         {endless, endless, "warned"},
 		"an update adds a replica":          {probingRole(deployment(1, nil)), endless, "warned"},
-		"an update changes the lock":        {probingRole(deployment(1, nil, "lock", "shop/old")), probingRole(deployment(1, nil)), "warned"},
-		"an update adds probe and new lock": {deployment(1, nil, "lock", "shop/old"), probingRole(deployment(1, nil)), "refused"},
+		"an update changes the lock":        {probingRole(deployment(1, nil, "lock", "shop/old")), one, "warned"},
+		"an update adds probe and new lock": {deployment(1, nil, "lock", "shop/old"), one, "refused"},
 		"the strategy fits":                 {nil, probingRole(deployment(2, 1)), "silent"},
 		"one replica":                       {nil, probingRole(deployment(1, nil)), "silent"},
-		"a DaemonSet":                       {nil, daemons, "silent"},
 		"a worker":                          {nil, probingRole(deployment(2, nil, "mode", "worker")), "silent"},
 	} {
 		words := "never end"
@@ -66,6 +64,21 @@ func TestOnlyTheWriteThatBringsAProbeOfTheRoleIsRefusedForItsRollout(t *testing.
 		if got := outcome(c.stored, c.written, words); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+	}
+}
+
+func TestADaemonSetWithOnlyAProbeOfTheRoleIsAccepted(t *testing.T) {
+	daemons := func(pairs ...string) advice.Workload {
+		template := probingRole(deployment(1, nil, pairs...)).Spec.Template
+		w, _ := advice.AsWorkload(&appsv1.DaemonSet{ObjectMeta: named, Spec: appsv1.DaemonSetSpec{Template: template}})
+		return w
+	}
+	for _, stored := range []advice.Workload{{}, daemons(), daemons("inject", "false")} {
+		expectParts(t, shape{}.refusals(t, stored, daemons()), "")
+		expectParts(t, shape{}.refusals(t, stored, daemons("mode", "ask")), "")
+	}
+	if got := (shape{}).refusals(t, advice.Workload{}, daemons("readiness", "active")); len(got) != 1 {
+		t.Errorf("with the annotation, the refusals are %q", got)
 	}
 }
 

@@ -39,7 +39,7 @@ func (p *planner) chooseReach() {
 			"a workload of its own, or use --mode server if it gets the requests", p.clients[0].Service.Name, p.today.AppName())
 	case (p.today.Deployment != nil || p.today.Parallel()) && // these go on beside an unready Pod
 		!slices.ContainsFunc(p.clients, p.today.ListsUnready):
-		if !p.today.Gated {
+		if !p.staysGated() {
 			p.set(annotations.Readiness, annotations.ReadinessActive)
 		}
 	}

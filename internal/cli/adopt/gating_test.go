@@ -46,3 +46,33 @@ spec: {selector: {app: dns}, ports: [{port: 53, protocol: UDP}]}
 		}
 	}
 }
+
+func TestAWorkerNeedsTheAnnotationInPlaceOfItsProbeOfTheRole(t *testing.T) {
+	facts := factsOf(t, `
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: ledger}
+spec:
+  replicas: 2
+  strategy: {rollingUpdate: {maxUnavailable: 1}}
+  selector: {matchLabels: {app: ledger}}
+  template:
+    metadata: {labels: {app: ledger}, annotations: {podlease.io/inject: "true"}}
+    spec:
+      containers:
+      - name: app
+        image: app
+        command: [/app]
+        ports: [{containerPort: 8080}]
+        readinessProbe: {httpGet: {path: /leader, port: 8484}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: ledger}
+spec: {selector: {app: ledger}, ports: [{port: 8080}]}
+`)
+	plan := adopt.Decide(facts, adopt.Wish{Mode: annotations.ModeWorker})
+	if plan.Annotations[annotations.Readiness] != annotations.ReadinessActive {
+		t.Errorf("the plan adds only %v", plan.Annotations)
+	}
+}
