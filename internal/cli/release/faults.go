@@ -113,7 +113,7 @@ func (r rollout) judgeStart() (state State) {
 			return State{}
 		}
 		if !state.fault.exists() || f.ends < state.fault.ends {
-			state = waiting("Pod %s cannot start: %s", c.Name, why).with(f)
+			state = waiting("Pod %s %s", c.Name, why).with(f)
 		}
 	}
 	return state.with(r.ifRevertible(state.fault))
@@ -127,20 +127,21 @@ func startFault(c cluster.Candidate) (f fault, why string) {
 	}
 	statuses := slices.Concat(c.Status.InitContainerStatuses, c.Status.ContainerStatuses)
 	n := slices.IndexFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == stall.Container })
+	cannotStart := "cannot start: " + stall.Text
 	lacksSandbox := podview.Condition(c.Pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
 
 	switch {
 	case podview.Condition(c.Pod, annotations.CommandWorks).Reason == annotations.TrialPassed:
 	case stall.Failed && n < 0: // an autoscaler may need long
-		return stuck(noMachine, atTimeout), stall.Text
-	case !stall.Failed && lacksSandbox:
-		return stuck(noVolumes, atTimeout), "it lacks its volumes or its network: read its events"
+		return stuck(noMachine, atTimeout), cannotStart
+	case !stall.Failed && lacksSandbox: // each Pod begins so
+		return stuck(noVolumes, atTimeout), "waits for its volumes, its network or its first image"
 	case !stall.Failed, statuses[n].State.Running != nil: // the next attempt may be a long migration
 	case podview.IsAdded(corev1.Container{Name: stall.Container}): // the old revision would get the same container
 	case podview.LastEnd(statuses[n]) != nil:
-		return stuck(containerExits, byDefault), stall.Text
+		return stuck(containerExits, byDefault), cannotStart
 	default:
-		return stuck(containerMissing, byDefault), stall.Text
+		return stuck(containerMissing, byDefault), cannotStart
 	}
 	return fault{}, ""
 }
