@@ -154,6 +154,6 @@ func expectPrinted(output, example string) {
 	for line := range strings.Lines(example) {
 		pattern := varying.ReplaceAllString(regexp.QuoteMeta(strings.TrimSpace(line)), `\w+`)
 		pattern = strings.ReplaceAll(pattern, "…", ".*")
-		Expect(output).To(MatchRegexp("(?m)^" + spaces.ReplaceAllString(pattern, ` +`)))
+		Expect(output).To(MatchRegexp("(?m)^ *" + spaces.ReplaceAllString(pattern, ` +`)))
 	}
 }
