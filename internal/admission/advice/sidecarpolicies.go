@@ -11,6 +11,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/podlease/podlease/internal/admission/podplan"
 	"github.com/podlease/podlease/internal/pod/annotations"
@@ -120,8 +121,7 @@ func onlyKey(s *metav1.LabelSelector, key string) *metav1.LabelSelector {
 // server is no Pod, so a rule for all ports of some Pods does not count. A rule that lists the port does,
 // because its Pods may be the API server's tunnel.
 func (w Workload) closedStatusPort(c Cluster) []podplan.Finding {
-	parsed, _ := strconv.ParseInt(podsettings.ValueIn(w.Pod.Annotations, annotations.HTTPPort), 10, 32)
-	port := int32(parsed)
+	port := intstr.Parse(podsettings.ValueIn(w.Pod.Annotations, annotations.HTTPPort)).IntVal
 	mayAdmit := func(r rule) bool {
 		return r.covers(port, portNames{podview.PortName: port}) &&
 			(len(r.peers) == 0 || len(r.ports) > 0 || slices.ContainsFunc(r.peers, isBlock))

@@ -50,7 +50,8 @@ func TestAReadinessProbeOfTheRoleGatesThePod(t *testing.T) {
 			t.Run(fmt.Sprint(c, name), func(t *testing.T) {
 				p := pod(append(c.keys, "app-container", "app")...)
 				p.Spec.Containers = append(p.Spec.Containers, corev1.Container{Name: "second"})
-				p.Spec.InitContainers = []corev1.Container{{Name: "native", RestartPolicy: new(corev1.ContainerRestartPolicyAlways)}}
+				always := corev1.ContainerRestartPolicyAlways
+				p.Spec.InitContainers = []corev1.Container{{Name: "native", RestartPolicy: &always}}
 				probed := func(p *corev1.Pod) *corev1.Container {
 					if name == "native" {
 						return &p.Spec.InitContainers[0]
@@ -93,7 +94,9 @@ func TestAProbeOfTheRoleGatesThePodAfterIstioHasRewrittenIt(t *testing.T) {
 
 func TestOnlyTheAnnotationRefusesAGatedDaemonSet(t *testing.T) {
 	p := pod()
-	p.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "agent", Controller: new(true)}}
+	p.OwnerReferences = []metav1.OwnerReference{
+		{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "agent", Controller: new(true)},
+	}
 	p.Spec.Containers[0].ReadinessProbe = asking("8484", "/leader")
 	expectGatedBy(t, inject(t, p).Pod, "app")
 

@@ -284,11 +284,8 @@ func scan(ctx context.Context, cfg redisnode.Config, prefix string) ([]string, e
 		return nil, err
 	}
 	defer client.Close()
-	var keys []string
 	each := client.Scan(ctx, 0, literal(prefix)+"*", scanBatch).Iterator()
-	for each.Next(ctx) {
-		keys = append(keys, each.Val())
-	}
+	keys := slices.Collect(each.Vals(ctx))
 	return keys, each.Err()
 }
 

@@ -83,10 +83,12 @@ func (f *follower) readAndJudge(ctx context.Context, overdue bool) (State, error
 	f.guessed = false
 	now := time.Now()
 	w, err := f.readWorkload(ctx)
-	switch {
-	case err != nil && !apierrors.IsNotFound(err):
+	gone := apierrors.IsNotFound(err)
+	if err != nil && !gone {
 		return State{}, err
-	case err != nil, w.Object.GetUID() != f.first.Object.GetUID(), w.Object.GetDeletionTimestamp() != nil:
+	}
+	switch {
+	case gone, w.Object.GetUID() != f.first.Object.GetUID(), w.Object.GetDeletionTimestamp() != nil:
 		return State{Verdict: Replaced, Reason: "the workload has been deleted"}, nil
 	case !equality.Semantic.DeepEqual(w.Template, f.first.Template):
 		return State{Verdict: Replaced, Reason: "an undo or a newer release has replaced the revision"}, nil

@@ -402,7 +402,10 @@ func TestAWaitNamesTheRightToGetItsWorkload(t *testing.T) {
 		}
 		return http.StatusForbidden
 	}
-	_, _, _, err := s.tell(t, "web", steps(nothing))
+	state, _, _, err := s.tell(t, "web", steps(nothing))
+	if state.Verdict != "" {
+		t.Errorf("without the workload, the verdict is %q", state.Verdict)
+	}
 	if want := "allow get on statefulsets.apps in namespace shop"; !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("got the error %v, want %q", err, want)
 	}

@@ -48,7 +48,7 @@ func (p *Pods) optionalJobSpec(ctx context.Context, key client.ObjectKey, pod *c
 	ctx, cancel := context.WithTimeout(ctx, optionalReadBudget)
 	defer cancel()
 	var job batchv1.Job
-	if err := p.Live.Get(ctx, key, &job); client.IgnoreNotFound(err) != nil {
+	if err := client.IgnoreNotFound(p.Live.Get(ctx, key, &job)); err != nil {
 		p.Log.Error(err, "retries of a Job not read", "namespace", key.Namespace, "job", key.Name)
 	}
 	return job.Spec

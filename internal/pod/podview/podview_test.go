@@ -107,7 +107,8 @@ func TestAProbeOfTheRoleDoesNotKeepAStandbyFromTakingOver(t *testing.T) {
 	} {
 		c.status.Name = "app"
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{c.status}
-		if obstacle, unready := podview.Obstacle(pod), podview.Unready(pod); (obstacle == "") != c.want || (unready == "") != c.want {
+		obstacle, unready := podview.Obstacle(pod), podview.Unready(pod)
+		if (obstacle == "") != c.want || (unready == "") != c.want {
 			t.Errorf("%s: obstacle %q, unready %q", name, obstacle, unready)
 		}
 	}
