@@ -218,7 +218,8 @@ func (a *app) status() *corev1.Pod {
 
 	// The API server connects to no Pod on loopback, so the tool reads the roles from the Pods.
 	pod.Status.Phase, pod.Status.PodIP, pod.Status.StartTime = corev1.PodRunning, "127.0.0.9", new(stamp(a.created))
-	container := corev1.ContainerStatus{Name: "app", Ready: runs, Started: &runs, RestartCount: a.exits}
+	ready := runs && (!active || a.release != neverReady) // podlease exec answers the probe of a standby
+	container := corev1.ContainerStatus{Name: "app", Ready: ready, Started: &runs, RestartCount: a.exits}
 	container.LastTerminationState.Terminated = a.lastExit
 	switch {
 	case runs:
@@ -243,7 +244,7 @@ func (a *app) status() *corev1.Pod {
 	isClosed := func(gate corev1.PodReadinessGate) bool {
 		return podview.Condition(pod, gate.ConditionType).Status != corev1.ConditionTrue
 	}
-	if runs && sidecar.Ready && !slices.ContainsFunc(pod.Spec.ReadinessGates, isClosed) {
+	if ready && sidecar.Ready && !slices.ContainsFunc(pod.Spec.ReadinessGates, isClosed) {
 		setCondition(pod, corev1.PodReady, true, "")
 	} else {
 		setCondition(pod, corev1.PodReady, false, "ContainersNotReady")

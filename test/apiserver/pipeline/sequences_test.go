@@ -29,6 +29,7 @@ const (
 	withoutImage  release = "without-image"
 	badConfigMap  release = "bad-configmap" // each app that starts exits, also that of an old Pod
 	unschedulable release = "unschedulable"
+	neverReady    release = "never-ready" // its liveness probe makes the trial last for four minutes
 )
 
 // strategy is a value of the chart.
@@ -83,11 +84,12 @@ func (s sequence) keepsGoodPod() bool {
 
 func TestNoSequenceOfReleasesEndsWithoutAWorkingPod(t *testing.T) {
 	if *sequences == 0 {
-		t.Skip("this test takes 20 minutes: run make test-pipeline")
+		t.Skip("this test takes up to 30 minutes: run make test-pipeline")
 	}
 	all := map[string]sequence{
-		"no-image-then-crash":     {gated, []run{{release: withoutImage}, {release: crashing}}},
-		"cut-no-image-then-crash": {gated, []run{{withoutImage, time.Second}, {release: crashing}}},
+		"no-image-then-crash":       {gated, []run{{release: withoutImage}, {release: crashing}}},
+		"cut-no-image-then-crash":   {gated, []run{{withoutImage, time.Second}, {release: crashing}}},
+		"cut-long-trial-then-crash": {gated, []run{{neverReady, 8 * time.Second}, {release: crashing}}},
 	}
 	for seed := *first; seed < *first+*sequences; seed++ {
 		all[fmt.Sprint("seed-", seed)] = newSequence(seed)

@@ -26,8 +26,8 @@ var _ = Describe("The manual's readiness probe at /leader", Label("recipes", "ro
 		// A cordoned node would move the role of the other story.
 		Describe("leads clients to one Pod through a rollout, a step-down and a cordon", func() {
 			inTurns(1, []story{
-				{"role-probe", "without a mode", followsRoleProbe()},
-				{"role-probe-ask", "with the mode ask", followsRoleProbe(annotation("mode: ask"))},
+				{"role-probe", "without a mode", followsRoleProbe(annotation("mode: null, podlease.io/inject: 'true'"))},
+				{"role-probe-ask", "with the mode ask", followsRoleProbe()},
 			})
 		})
 	})

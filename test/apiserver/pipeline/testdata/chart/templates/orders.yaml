@@ -37,3 +37,7 @@ spec:
       - name: app
         image: 127.0.0.1:1/orders:{{ .Values.version }}
         command: [/orders]
+        {{- if eq .Values.release "never-ready" }}
+        readinessProbe: {exec: {command: [/ready]}}
+        livenessProbe: {exec: {command: [/alive]}, failureThreshold: 22}
+        {{- end }}
