@@ -53,9 +53,13 @@ func TestOnlyTheWriteThatBringsAProbeOfTheRoleIsRefusedForItsRollout(t *testing.
 		"an update adds a replica":          {probingRole(deployment(1, nil)), endless, "warned"},
 		"an update changes the lock":        {probingRole(deployment(1, nil, "lock", "shop/old")), one, "warned"},
 		"an update adds probe and new lock": {deployment(1, nil, "lock", "shop/old"), one, "refused"},
-		"the strategy fits":                 {nil, probingRole(deployment(2, 1)), "silent"},
-		"one replica":                       {nil, probingRole(deployment(1, nil)), "silent"},
-		"a worker":                          {nil, probingRole(deployment(2, nil, "mode", "worker")), "silent"},
+		"the annotation joins a stored probe": {
+			probingRole(deployment(1, nil, "inject", "false")), probingRole(deployment(1, nil, "readiness", "active")),
+			"refused",
+		},
+		"the strategy fits": {nil, probingRole(deployment(2, 1)), "silent"},
+		"one replica":       {nil, probingRole(deployment(1, nil)), "silent"},
+		"a worker":          {nil, probingRole(deployment(2, nil, "mode", "worker")), "silent"},
 	} {
 		words := "never end"
 		if c.written == any(ordered) {
