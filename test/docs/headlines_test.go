@@ -13,7 +13,7 @@ import (
 	"github.com/podlease/podlease/internal/testkit/plot"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated parts of the manual, such as the figures in "+performance)
+var update = flag.Bool("update", false, "rewrite the generated parts of the manual, such as its figures")
 
 const (
 	performance = "docs/performance.md"

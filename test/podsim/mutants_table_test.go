@@ -109,7 +109,7 @@ func mutants() []mutant {
 			edit(stoppingFile, `		m.emit(KillAll)`, ``)},
 		{"the keeper does not report for a frozen guard", overlap, in(worker, frozenGuards),
 			edit(stoppingFile, `		m.emit(Report)`, ``)},
-		{"the stop signal waits for the requests of an unready app", "is late", in(server, notices),
+		{"the stop signal waits for the requests of an unready app", "is late", in(server, sickApps),
 			edit(runningFile,
 				`c.cause.Planned() ||`, `c.over ||`)},
 		{"the stop signal waits for no request", "cuts a request", in(server, hiccups),

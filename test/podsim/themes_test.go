@@ -16,11 +16,12 @@ const (
 	connections   theme = "connections"
 	hiccups       theme = "hiccups" // only step-downs, and single requests that fail or are late
 	crashes       theme = "crashes"
-	hangs         theme = "hangs"   // processes outlive SIGKILL
-	orphans       theme = "orphans" // they do so after their command has exited
-	losses        theme = "losses"  // the lease is lost while its keys still last
-	notices       theme = "notices" // the app has hooks, and nothing breaks
-	probes        theme = "probes"  // the kubelet calls the preStop hook, after a failed liveness probe
+	hangs         theme = "hangs"     // processes outlive SIGKILL
+	orphans       theme = "orphans"   // they do so after their command has exited
+	losses        theme = "losses"    // the lease is lost while its keys still last
+	notices       theme = "notices"   // the app has hooks, and nothing breaks
+	sickApps      theme = "sick-apps" // only step-downs of an app that fails or is unready
+	probes        theme = "probes"    // the kubelet calls the preStop hook, after a failed liveness probe
 )
 
 func (w *world) drawTheme() theme {
@@ -43,6 +44,7 @@ func (w *world) faultsOfTheme() []fault {
 		starts:        {"a trap in the next holder"},
 		hangs:         {"step down", "drain", "an operator ends the wait for a hung process", "the sidecar crashes"},
 		notices:       {"step down", "step down on a failure", "pause", "a liveness probe fails"},
+		sickApps:      {"step down on a failure"},
 		probes:        {"a liveness probe fails"},
 		orphans:       {"the command exits"},
 		losses:        {"the lease ends early", "podlease exec freezes for long"},
