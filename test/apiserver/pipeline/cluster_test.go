@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	admissionv1 "k8s.io/api/admissionregistration/v1"
+	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
@@ -51,7 +51,7 @@ func must(t *testing.T, err error) {
 func startCluster(t *testing.T) *cluster {
 	controlplane.Need(t)
 	c := &cluster{}
-	scripts, err := markdown.ReadCode(filepath.Join(cmp.Or(*tree, "../../.."), "docs/recipes.md"), "A pipeline", "sh")
+	scripts, err := markdown.ReadCode(filepath.Join(cmp.Or(*tree, "../../.."), "docs", "recipes.md"), "A pipeline", "sh")
 	must(t, err)
 	tool := filepath.Join(*tree, "bin")
 	if *tree == "" {
@@ -115,7 +115,8 @@ func (c *cluster) waitLongerForWebhooks(t *testing.T) {
 	must(t, err)
 	for _, config := range mutating.Items {
 		for n := range config.Webhooks {
-			config.Webhooks[n].FailurePolicy, config.Webhooks[n].TimeoutSeconds = new(admissionv1.Fail), new(int32(30))
+			config.Webhooks[n].FailurePolicy = new(admissionregistrationv1.Fail)
+			config.Webhooks[n].TimeoutSeconds = new(int32(30))
 		}
 		_, err = api.MutatingWebhookConfigurations().Update(t.Context(), &config, metav1.UpdateOptions{})
 		must(t, err)

@@ -69,7 +69,7 @@ func newSequence(seed uint64) sequence {
 	s := sequence{strategy: []strategy{gated, recreate, rolling}[seed%3]}
 	for range oneOf(r, 0, 1, 1, 2, 2) {
 		// The cuts come before the first trial, in it, and at the second one.
-		cut := oneOf[time.Duration](r, 0, 0, 1, 8, 65) * time.Second
+		cut := oneOf(r, 0, 0, time.Second, 8*time.Second, 65*time.Second)
 		s.runs = append(s.runs, run{oneOf(r, releases...), cut})
 	}
 	s.runs = append(s.runs, run{release: releases[seed/3%5]})
