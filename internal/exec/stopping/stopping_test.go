@@ -142,3 +142,19 @@ func TestAProgramsOwnSignalEndsOnlyItsTerm(t *testing.T) {
 		}
 	}
 }
+
+func TestASignalWaitsForRequestsIfTheDeletionBecomesKnownAfterIt(t *testing.T) {
+	permit := term.Permit{Ends: 7 * s, Deadline: 9 * s, Budget: 2 * s, Forwards: true}
+	m, _ := started(stopping.Settings{})
+	signal := stopping.Order{Schedule: permit.Schedule(), Action: stopping.PassExit, Signal: int32(syscall.SIGTERM)}
+	m.Step(0, stopping.Event{Orders: []stopping.Order{signal}})
+	deletion := stopping.Order{Schedule: permit.Schedule(), RequestWait: 3 * s, Asked: true}
+	m.Step(s/10, stopping.Event{Orders: []stopping.Order{deletion}})
+
+	isSignal := func(e stopping.Effect) bool { return e.Kind == stopping.Signal }
+	for _, at := range []time.Duration{2 * s, 4 * s} {
+		if got := slices.ContainsFunc(m.Step(at, stopping.Event{}), isSignal); got != (at == 4*s) {
+			t.Errorf("the signal comes at %v: %t", at, got)
+		}
+	}
+}

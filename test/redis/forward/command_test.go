@@ -204,6 +204,7 @@ var _ = Describe("A command whose preStop hook only sleeps", func() {
 		Entry("if the client has not spoken yet", func() { old.Post("/v1/step-down?for=1h") }, "", "upload"),
 		Entry("in a deletion", func() {
 			old.Post("/v1/retire")
+			time.Sleep(time.Second) // the kubelet runs the hook first
 			Expect(command.Signal(syscall.SIGTERM)).To(Succeed())
 		}, "up", "load"),
 	)
