@@ -11,6 +11,10 @@ import (
 	"time"
 )
 
+// Patience limits a load. Only a hang may reach it: a thousand transfers under the race detector take minutes
+// on a machine that other tests share.
+const Patience = 10 * time.Minute
+
 // Sockets selects the IPv4 sockets of a program by their ports. That includes closed ones which still
 // have bytes.
 type Sockets struct {
@@ -45,7 +49,7 @@ func (s Sockets) Queued(tb testing.TB) (sum int) {
 // Peak waits until the buffers have had at least some bytes and no longer change, and returns the most
 // that they had. It is not enough that they stop growing: at a limit, bytes still pass through them.
 func (s Sockets) Peak(tb testing.TB, atLeast int) (peak int) {
-	end := time.Now().Add(time.Minute)
+	end := time.Now().Add(Patience)
 	for calm, last := 0, 0; calm < 4 || peak < atLeast; calm++ {
 		if time.Now().After(end) {
 			tb.Fatalf("tcpload: the sockets had up to %d bytes, want a load of at least %d that stalls", peak, atLeast)

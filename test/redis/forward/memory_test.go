@@ -4,6 +4,7 @@ import (
 	"net"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/podlease/podlease/internal/testkit/forwardtest"
 	"github.com/podlease/podlease/internal/testkit/need"
@@ -23,7 +24,9 @@ var _ = Describe("The forwarder's sockets", func() {
 		small      = tcpload.Request{Up: 500, Down: 50_000}
 		connectAll = func(pod *forwardtest.Pod, n int) (conns []net.Conn) {
 			for range n {
-				conns = append(conns, connect(pod))
+				conn := connect(pod)
+				Expect(conn.SetDeadline(time.Now().Add(tcpload.Patience))).To(Succeed())
+				conns = append(conns, conn)
 			}
 			return conns
 		}
@@ -50,7 +53,7 @@ var _ = Describe("The forwarder's sockets", func() {
 			if viaStandby {
 				entry = workload.Start(secondIP, "held-by-other")
 			}
-			idle, conns := connect(entry), connectAll(entry, n)
+			idle, conns := connectAll(entry, 1)[0], connectAll(entry, n)
 			for _, conn := range conns { // a fast transfer enlarges the buffers
 				Expect(load.Do(conn, tcpload.Request{Up: request.Up, Down: request.Down / 8})).To(Succeed())
 			}
@@ -80,7 +83,7 @@ var _ = Describe("The forwarder's sockets", func() {
 		workload.ForwarderArgs = []string{"--max-connections=1024"} // 48Mi
 		pod := workload.Start(firstIP, "active")
 		pod.Serve(load.Serve)
-		idle, download := connect(pod), tcpload.Request{Down: 500_000, Paced: true}
+		idle, download := connectAll(pod, 1)[0], tcpload.Request{Down: 500_000, Paced: true}
 		Expect(load.Do(idle, small)).To(Succeed())
 		stall := func(n int) func() []error {
 			failures := load.Start(connectAll(pod, n), download)
@@ -94,6 +97,7 @@ var _ = Describe("The forwarder's sockets", func() {
 		Expect(load.Do(connect(pod), small)).To(Succeed())
 		resume()
 		Expect(oldest()).To(And(HaveLen(10), HaveEach(MatchError(syscall.ECONNRESET))))
+		Expect(others()).To(HaveEach(MatchError(syscall.ECONNRESET)))
 		Expect(len(others())).To(BeNumerically("<", 500))
 		Expect(newest()).To(BeEmpty())
 		expectMetric(pod, "stalled_total", "", len(oldest())+len(others()))
