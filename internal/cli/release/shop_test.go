@@ -107,6 +107,12 @@ func asks(p *corev1.Pod) {
 	p.Spec.InitContainers[0].Args = p.Spec.InitContainers[0].Args[1:]
 }
 
+func failsRoleProbe(p *corev1.Pod) {
+	p.Annotations[annotations.Status] = `{"lock":"shop/web","app":"app","roleProbes":["app"]}`
+	p.Status.ContainerStatuses[0].Ready, p.Status.ContainerStatuses[0].Started = false, new(true)
+	notReady(p)
+}
+
 // judged gives the Pod an unproven condition beside an old Pod that can take over.
 func judged(reason, message string, record podview.Trial) podEdit {
 	return func(p *corev1.Pod) {

@@ -233,6 +233,12 @@ var stories = map[string]story{
 		says: []string{"ImagePullBackOff", "--to-revision=1;"}, needsLists: true, kind: "Deployment",
 		verdict: Failed, timeout: 185 * time.Second, late: 185 * time.Second,
 	},
+	"the way back also knows a standby whose probe asks for the role": {
+		steps: steps(both(func(s *shop) { s.revision = 3 }, puts("web-0", 1, asks, failsRoleProbe),
+			puts("web-1", 2, asks, lacksImage), puts("web-2", 3, asks, lacksImage))),
+		says: []string{"--to-revision=1;"}, needsLists: true, kind: "Deployment",
+		verdict: Failed, timeout: 185 * time.Second, late: 185 * time.Second,
+	},
 	"a StatefulSet keeps a Pod without an image": {
 		steps: steps(releases(notTried, lacksImage)), says: []string{"kubectl delete pod --namespace shop web-1"},
 		verdict: Failed, timeout: 185 * time.Second, late: 185 * time.Second, needsLists: true, kind: "StatefulSet",

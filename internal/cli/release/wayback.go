@@ -76,15 +76,16 @@ func arguments(selected cluster.Config, contextFlag, namespace string, names ...
 func lastProvenRevision(
 	ctx context.Context, c *cluster.Cluster, w *advice.Workload, pods []cluster.Candidate,
 ) (number int64) {
-	isUnready := func(s corev1.ContainerStatus) bool { return !s.Ready }
 	trusted, doubted := sets.New[string](), sets.New[string]()
 	for _, pod := range cluster.Alive(pods) {
 		// Without a trial, as with ask, each Pod is trusted. It then vouches for its revision only if it works.
 		passed := podview.Condition(pod.Pod, annotations.CommandWorks).Reason == annotations.TrialPassed
+		injected, _ := podview.ReadStatus(pod.Annotations)
+		isDown := func(s corev1.ContainerStatus) bool { return !injected.IsUp(s) }
 		switch {
 		case !podview.Trusted(pod.Pod):
 			doubted.Insert(podview.Revision(pod.Pod))
-		case passed, pod.Status.Phase != corev1.PodPending && !slices.ContainsFunc(pod.Status.ContainerStatuses, isUnready):
+		case passed, pod.Status.Phase != corev1.PodPending && !slices.ContainsFunc(pod.Status.ContainerStatuses, isDown):
 			trusted.Insert(podview.Revision(pod.Pod))
 		}
 	}
