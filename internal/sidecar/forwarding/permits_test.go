@@ -8,6 +8,7 @@ import (
 
 	"github.com/podlease/podlease/internal/forwarder/protocol"
 	"github.com/podlease/podlease/internal/forwarder/routing"
+	"github.com/podlease/podlease/internal/lease/cause"
 	"github.com/podlease/podlease/pkg/election"
 )
 
@@ -218,5 +219,15 @@ func TestAResumeNeedsANewConfirmationOfFreePorts(t *testing.T) {
 	confirm(active.Leadership)
 	if !p.PortsFree(active.Term) {
 		t.Error("the ports do not count as free after the confirmation")
+	}
+}
+
+func TestTheForwarderWaitsForNoYoungRequestAfterAFailure(t *testing.T) {
+	for why, want := range map[cause.Cause]time.Duration{cause.StepDown: 5 * s, cause.AppUnready: 0} {
+		p, ended := granted(), finishing
+		p.preStopSleep, ended.Ending.Cause = 5*s, why
+		if got := p.order(2*s, ended, protocol.Holder{}).PreStopSleep; got != want {
+			t.Errorf("after %s, connections count as young for %v, want %v", why, got, want)
+		}
 	}
 }
