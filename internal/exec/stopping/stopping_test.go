@@ -3,6 +3,7 @@
 package stopping_test
 
 import (
+	"math/rand/v2"
 	"slices"
 	"syscall"
 	"testing"
@@ -155,6 +156,29 @@ func TestASignalWaitsForRequestsIfTheDeletionBecomesKnownAfterIt(t *testing.T) {
 	for _, at := range []time.Duration{2 * s, 4 * s} {
 		if got := slices.ContainsFunc(m.Step(at, stopping.Event{}), isSignal); got != (at == 4*s) {
 			t.Errorf("the signal comes at %v: %t", at, got)
+		}
+	}
+}
+
+func TestNoSequenceOfOrdersDelaysASignalBeyondTheWaitForRequests(t *testing.T) {
+	const longest = 3 * s
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		m, _ := started(stopping.Settings{})
+		order := stopping.Order{Action: stopping.PassExit, Signal: int32(syscall.SIGTERM)}
+		signalled := false
+		for now := time.Duration(0); now <= longest; now += s / 10 {
+			order.RequestWait = time.Duration(random.IntN(2)) * longest
+			order.Schedule = term.Permit{
+				Ends: now + 7*s, Deadline: now + 9*s, Budget: 2 * s, Forwards: true, RequestWait: order.RequestWait,
+			}.Schedule()
+			for _, e := range m.Step(now, stopping.Event{Orders: []stopping.Order{order}}) {
+				signalled = signalled || e.Kind == stopping.Signal
+			}
+			order = stopping.Order{}
+		}
+		if !signalled {
+			t.Fatalf("seed %d: no signal after %v", seed, longest)
 		}
 	}
 }

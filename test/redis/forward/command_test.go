@@ -184,7 +184,7 @@ var _ = Describe("A command whose preStop hook only sleeps", func() {
 
 	// A signal comes after at most 0.25 s, unless it waits for a request.
 	BeforeEach(func() {
-		workload.SidecarArgs = append(workload.SidecarArgs, "--stop-budget=1s", "--grace-period=5m", "--pre-stop-sleep=1m")
+		workload.SidecarArgs = append(workload.SidecarArgs, "--stop-budget=1s", "--grace-period=1h", "--pre-stop-sleep=10m")
 		old, next = pair()
 		command = startUnderExec(old, exec.Command(os.Args[0], uploadArgument))
 		startCommand(next)
@@ -208,6 +208,16 @@ var _ = Describe("A command whose preStop hook only sleeps", func() {
 			Expect(command.Signal(syscall.SIGTERM)).To(Succeed())
 		}, "up", "load"),
 	)
+
+	It("gets its stop signal in a deletion, although a request never ends", func() {
+		expectMetric(old, "connections", `state="app"`, 0)
+		send(connect(next), "up")
+		expectMetric(old, "connections", `state="app"`, 1)
+		old.Post("/v1/retire")
+		time.Sleep(time.Second) // the kubelet runs the hook first
+		Expect(command.Signal(syscall.SIGTERM)).To(Succeed())
+		Eventually(command.Done()).Should(BeClosed())
+	})
 })
 
 var _ = Describe("A command that has its stop signal", func() {
