@@ -183,9 +183,15 @@ type result struct {
 }
 
 func (s *shop) install(t *testing.T) {
-	const script = "helm install shop ./chart -f values.yaml && podlease wait deployment/orders --timeout=10m"
-	if got := s.shell(t, script, 1, run{release: good}); got.code != 0 {
-		t.Fatalf("the first release does not work:\n%s", got.output)
+	s.prepare(t, helmInstall+" && podlease wait deployment/orders --timeout=10m", good)
+}
+
+const helmInstall = "helm install shop ./chart -f values.yaml"
+
+// prepare runs commands that must succeed, with the values of version 1.
+func (s *shop) prepare(t *testing.T, script string, r release) {
+	if got := s.shell(t, script, 1, run{release: r}); got.code != 0 {
+		t.Fatalf("%s has failed:\n%s", script, got.output)
 	}
 }
 

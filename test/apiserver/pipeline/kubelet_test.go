@@ -94,6 +94,12 @@ func (k *kubelet) workingVersion(t *testing.T) (version int) {
 	return version
 }
 
+func (k *kubelet) crashHolder() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.holder.fails = true
+}
+
 func (k *kubelet) watchGoodPods() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -30,6 +30,8 @@ const (
 	badConfigMap  release = "bad-configmap" // each app that starts exits, also that of an old Pod
 	unschedulable release = "unschedulable"
 	neverReady    release = "never-ready" // its liveness probe makes the trial last for four minutes
+
+	withoutPodlease release = "without-podlease"
 )
 
 // strategy is a value of the chart.
@@ -101,6 +103,10 @@ func TestNoSequenceOfReleasesEndsWithoutAWorkingPod(t *testing.T) {
 		running.Go(func() { t.Run(name, func(t *testing.T) { s.check(t, c.newShop(t, name, s.strategy)) }) })
 		time.Sleep(3 * time.Second) // so many starts of Helm at once would starve the controllers
 	}
+	for name, story := range stories {
+		running.Go(func() { t.Run(name, func(t *testing.T) { story.tell(t, c.newShop(t, name, story.strategy)) }) })
+		time.Sleep(3 * time.Second)
+	}
 	running.Wait()
 }
 
@@ -122,7 +128,7 @@ func (s sequence) check(t *testing.T, shop *shop) {
 			t.Fatalf("no Pod works after the run:\n%s", got.output)
 		case r.release == good && (got.code != 0 || works != version):
 			t.Fatalf("version %d works, want the good version %d and exit code 0:\n%s", works, version, got.output)
-		case r.release != good && (got.code == 0 || got.verdict != exit.ReleaseFailed):
+		case r.release != good && (got.code != 1 || got.verdict != exit.ReleaseFailed):
 			t.Fatalf("the script has left a broken release in place:\n%s", got.output)
 		}
 	}

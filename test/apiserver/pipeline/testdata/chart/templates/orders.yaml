@@ -27,7 +27,9 @@ spec:
       labels: {app: orders, version: "{{ .Values.version }}", release: {{ .Values.release }}}
       annotations:
         checksum/config: {{ sha256sum .Values.config }}
+        {{- if ne .Values.release "without-podlease" }}
         podlease.io/mode: worker
+        {{- end }}
         {{- if eq .Values.strategy "gated" }}
         podlease.io/readiness: active
         {{- end }}
