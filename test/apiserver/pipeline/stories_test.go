@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// stories begin elsewhere than at a release that works with podlease.
+// stories have a step that the script does not make.
 var stories = map[string]struct {
 	strategy strategy
 	tell     func(*testing.T, *shop)
@@ -30,6 +30,17 @@ var stories = map[string]struct {
 		s.kubelet.crashHolder()
 		time.Sleep(20 * time.Second) // each Pod crashes
 		s.expectQuickFix(t, 3)
+	}},
+	"helm-fails-then-crash": {gated, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.expectQuickFix(t, 2)
+		s.kubelet.watchGoodPods()
+		s.prepare(t, "! helm upgrade shop ./chart -f values.yaml --set refused=true", neverReady)
+		time.Sleep(8 * time.Second) // its trial begins
+		got := s.deploy(t, 3, run{release: crashing})
+		if s.kubelet.lostLastGoodPod() || s.kubelet.workingVersion(t) != 2 {
+			t.Fatalf("want a Pod of version 2 at all times, and at work in the end:\n%s", got.output)
+		}
 	}},
 	"podlease-comes-with-a-crash": {recreate, func(t *testing.T, s *shop) {
 		s.prepare(t, helmInstall+" && kubectl rollout status deployment/orders", withoutPodlease)

@@ -43,3 +43,10 @@ spec:
         readinessProbe: {exec: {command: [/ready]}}
         livenessProbe: {exec: {command: [/alive]}, failureThreshold: 22}
         {{- end }}
+{{- if .Values.refused }}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress # Helm writes it after the Deployment, and the API server refuses it
+metadata:
+  name: orders
+{{- end }}
