@@ -118,7 +118,8 @@ func (g *guardProcess) do(e guard.Effect) {
 
 func (g *guardProcess) order(o stopping.Order) {
 	send := func() {
-		g.standing = stopping.Order{Schedule: o.Schedule, Asked: o.Asked}
+		g.standing = o
+		g.standing.Action, g.standing.Signal = stopping.NoAction, 0
 		g.keeper.send(o)
 	}
 	if o.Action == stopping.NoAction && o.Schedule.Refuse > g.now { // most orders only extend the permit
