@@ -25,6 +25,18 @@ func (l cpuLimit) set(millicores int) {
 	Expect(os.WriteFile(string(l), fmt.Append(nil, millicores*100), 0)).To(Succeed())
 }
 
+// prefer gives the cgroup the highest weight. On a busy machine, it would otherwise get less than even a
+// small limit allows, and never reach it.
+func (l cpuLimit) prefer() {
+	GinkgoHelper()
+	group, quota := filepath.Split(string(l))
+	file, weight := "cpu.shares", "262144"
+	if quota == "cpu.max" {
+		file, weight = "cpu.weight", "10000"
+	}
+	Expect(os.WriteFile(filepath.Join(group, file), []byte(weight), 0)).To(Succeed())
+}
+
 // wrapper runs a program in the cgroup.
 func (l cpuLimit) wrapper() []string {
 	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, filepath.Dir(string(l))}
@@ -128,6 +140,7 @@ while :; do echo "nice $(nice)" >>"$LOG"; done`
 			c.expectReady(ctx)
 			if busy {
 				limit.set(100)
+				limit.prefer()
 				DeferCleanup(limit.set, 1000) // or the end takes long
 				Expect(os.WriteFile(c.log+".busy", nil, 0o600)).To(Succeed())
 			}
@@ -142,7 +155,7 @@ while :; do echo "nice $(nice)" >>"$LOG"; done`
 		}
 		expectLowestPriority := func(ctx SpecContext, c *command) {
 			GinkgoHelper()
-			// On a busy machine, the command may not reach its limit in the first stall.
+			// The command may note its new priority only during the next stall.
 			Eventually(func() string { stall(c.guardInContainer()); return c.readLog() }).WithContext(ctx).
 				Should(HaveSuffix("nice 19\n"))
 			Expect(c.tokens()).To(HaveLen(1))
