@@ -186,7 +186,11 @@ func (s *shop) install(t *testing.T) {
 	s.prepare(t, helmInstall+" && podlease wait deployment/orders --timeout=10m", good)
 }
 
-const helmInstall = "helm install shop ./chart -f values.yaml"
+const (
+	helmInstall = "helm install shop ./chart -f values.yaml"
+	helmUpgrade = "helm upgrade shop ./chart -f values.yaml"
+	helmFails   = "! " + helmUpgrade + " --set refused=true" // after it has written the Deployment
+)
 
 // prepare runs commands that must succeed, with the values of version 1.
 func (s *shop) prepare(t *testing.T, script string, r release) {

@@ -56,6 +56,7 @@ type kubelet struct {
 	holder    *app
 	needsGood bool // a Pod of a good release must exist from now on
 	lostGood  bool
+	full      bool // no further Pod of a good release fits, until a crashing release comes
 }
 
 // app is the app container of a Pod, with its sidecar.
@@ -100,6 +101,12 @@ func (k *kubelet) crashHolder() {
 	k.holder.fails = true
 }
 
+func (k *kubelet) fillMachine() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.full = true
+}
+
 func (k *kubelet) watchGoodPods() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -142,7 +149,9 @@ func (k *kubelet) step(ctx context.Context) {
 
 func (k *kubelet) schedule(ctx context.Context, pod *corev1.Pod) {
 	pods := k.admin.CoreV1().Pods(k.namespace)
-	if release(pod.Labels["release"]) != unschedulable {
+	r := release(pod.Labels["release"])
+	k.full = k.full && r != crashing
+	if r != unschedulable && !k.full {
 		_ = pods.Bind(ctx, &corev1.Binding{
 			ObjectMeta: metav1.ObjectMeta{Name: pod.Name}, Target: corev1.ObjectReference{Name: machine},
 		}, metav1.CreateOptions{})

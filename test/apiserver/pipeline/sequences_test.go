@@ -5,6 +5,7 @@ package pipeline_test
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -97,15 +98,16 @@ func TestNoSequenceOfReleasesEndsWithoutAWorkingPod(t *testing.T) {
 		all[fmt.Sprint("seed-", seed)] = newSequence(seed)
 	}
 
+	told := maps.Clone(stories)
+	for name, s := range all {
+		told[name] = story{s.strategy, s.check}
+	}
+
 	c := startCluster(t)
 	var running sync.WaitGroup // -parallel would allow only one sequence for each core, although they mostly wait
-	for name, s := range all {
-		running.Go(func() { t.Run(name, func(t *testing.T) { s.check(t, c.newShop(t, name, s.strategy)) }) })
+	for name, s := range told {
+		running.Go(func() { t.Run(name, func(t *testing.T) { s.tell(t, c.newShop(t, name, s.strategy)) }) })
 		time.Sleep(3 * time.Second) // so many starts of Helm at once would starve the controllers
-	}
-	for name, story := range stories {
-		running.Go(func() { t.Run(name, func(t *testing.T) { story.tell(t, c.newShop(t, name, story.strategy)) }) })
-		time.Sleep(3 * time.Second)
 	}
 	running.Wait()
 }

@@ -1,18 +1,22 @@
 package pipeline_test
 
 import (
-	"context"
 	"testing"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	. "github.com/onsi/gomega"
 )
 
-// stories have a step that the script does not make.
-var stories = map[string]struct {
+// story is what happens in one shop.
+type story struct {
 	strategy strategy
 	tell     func(*testing.T, *shop)
-}{
+}
+
+// stories have a step that the script does not make.
+var stories = map[string]story{
 	"first-installation-crashes": {rolling, func(t *testing.T, s *shop) {
 		s.prepare(t, helmInstall, crashing)
 		s.expectQuickFix(t, 2)
@@ -28,15 +32,16 @@ var stories = map[string]struct {
 		s.prepare(t, `kubectl patch configmap/orders --patch "data: {config: `+string(badConfigMap)+`}"`, good)
 		time.Sleep(time.Second) // the kubelet reads from a cache
 		s.kubelet.crashHolder()
-		time.Sleep(20 * time.Second) // each Pod crashes
+		s.prepare(t, "kubectl wait deployment/orders --for=jsonpath={.status.unavailableReplicas}=2 --timeout=5m", good)
 		s.expectQuickFix(t, 3)
 	}},
 	"helm-fails-then-crash": {gated, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.expectQuickFix(t, 2)
 		s.kubelet.watchGoodPods()
-		s.prepare(t, "! helm upgrade shop ./chart -f values.yaml --set refused=true", neverReady)
-		time.Sleep(8 * time.Second) // its trial begins
+		s.prepare(t, helmFails, neverReady)
+		s.prepare(t, "until kubectl get pods -l release=never-ready,podlease.io/role=active -o name | grep .; "+
+			"do sleep 1; done", good)
 		got := s.deploy(t, 3, run{release: crashing})
 		if s.kubelet.lostLastGoodPod() || s.kubelet.workingVersion(t) != 2 {
 			t.Fatalf("want a Pod of version 2 at all times, and at work in the end:\n%s", got.output)
@@ -44,12 +49,35 @@ var stories = map[string]struct {
 	}},
 	"podlease-comes-with-a-crash": {recreate, func(t *testing.T, s *shop) {
 		s.prepare(t, helmInstall+" && kubectl rollout status deployment/orders", withoutPodlease)
-		got := s.deploy(t, 2, run{release: crashing})
-		isBack := func(context.Context) (bool, error) { return s.kubelet.workingVersion(t) == 1, nil }
-		if err := wait.PollUntilContextTimeout(t.Context(), time.Second, 2*time.Minute, true, isBack); err != nil {
-			t.Fatalf("the script has not gone back to version 1:\n%s", got.output)
-		}
+		s.expectRollback(t, 2)
 	}},
+	"podlease-goes-then-crash": {recreate, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.expectQuickFix(t, 2)
+		s.prepare(t, helmUpgrade+" && kubectl rollout status deployment/orders", withoutPodlease)
+		s.expectRollback(t, 3)
+	}},
+	"first-run-beside-pending-standby": {rolling, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.kubelet.fillMachine()
+		s.prepare(t, "kubectl delete pods -l podlease.io/role=standby", good)
+		s.expectRollback(t, 2)
+	}},
+	"first-run-after-helm-fails": {recreate, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.prepare(t, helmFails, good)
+		s.expectRollback(t, 2)
+	}},
+}
+
+// expectRollback deploys a release that crashes, and wants the script to go back to what prepare has deployed.
+func (s *shop) expectRollback(t *testing.T, version int) {
+	got := s.deploy(t, version, run{release: crashing})
+	orders, err := s.admin.AppsV1().Deployments(s.kubelet.namespace).Get(t.Context(), "orders", metav1.GetOptions{})
+	must(t, err)
+	g := NewWithT(t)
+	g.Expect(orders.Spec.Template.Labels).To(HaveKeyWithValue("version", "1"), got.output)
+	g.Eventually(s.kubelet.workingVersion, 2*time.Minute, time.Second).WithArguments(t).Should(Equal(1), got.output)
 }
 
 // expectQuickFix wants a good release to be deployed before a wait could reach its default timeout.
