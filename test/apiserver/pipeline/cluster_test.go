@@ -37,7 +37,7 @@ type cluster struct {
 	pods       listers.PodLister
 	configMaps listers.ConfigMapLister
 
-	script string // of the guide
+	recipe string // the guide's script
 	path   string // has Helm, kubectl and the tool
 }
 
@@ -57,7 +57,7 @@ func startCluster(t *testing.T) *cluster {
 	if *tree == "" {
 		tool = filepath.Dir(string(sidecartest.BuildTool(t)))
 	}
-	c.script, c.path = scripts[0], strings.Join([]string{
+	c.recipe, c.path = scripts[0], strings.Join([]string{
 		tool, filepath.Dir(controlplane.Tool(t, "helm")), filepath.Dir(controlplane.Tool(t, "kubectl")), os.Getenv("PATH"),
 	}, ":")
 
@@ -137,6 +137,7 @@ func (c *cluster) waitLongerForWebhooks(t *testing.T) {
 type shop struct {
 	*cluster
 	dir      string
+	script   string
 	strategy strategy
 	kubelet  *kubelet
 }
@@ -152,7 +153,7 @@ func (c *cluster) newShop(t *testing.T, namespace string, s strategy) *shop {
 	must(t, err)
 	config.Contexts[config.CurrentContext].Namespace = namespace
 	must(t, clientcmd.WriteToFile(*config, filepath.Join(dir, "kubeconfig")))
-	return &shop{c, dir, s, c.startKubelet(t, namespace)}
+	return &shop{c, dir, c.recipe, s, c.startKubelet(t, namespace)}
 }
 
 // cutShort is the exit code of timeout, and so of a cancelled run.

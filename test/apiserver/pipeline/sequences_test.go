@@ -42,6 +42,7 @@ const (
 	gated    strategy = "gated"
 	recreate strategy = "recreate"
 	rolling  strategy = "rolling"
+	asking   strategy = "asking" // rolling, with the mode ask
 )
 
 // run is one run of the script.

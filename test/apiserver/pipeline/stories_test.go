@@ -49,30 +49,52 @@ var stories = map[string]story{
 	}},
 	"podlease-comes-with-a-crash": {recreate, func(t *testing.T, s *shop) {
 		s.prepare(t, helmInstall+" && kubectl rollout status deployment/orders", withoutPodlease)
-		s.expectRollback(t, 2)
+		s.expectRollback(t, 2, crashing)
 	}},
 	"podlease-goes-then-crash": {recreate, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.expectQuickFix(t, 2)
 		s.prepare(t, helmUpgrade+" && kubectl rollout status deployment/orders", withoutPodlease)
-		s.expectRollback(t, 3)
+		s.expectRollback(t, 3, crashing)
 	}},
 	"first-run-beside-pending-standby": {rolling, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.kubelet.fillMachine()
 		s.prepare(t, "kubectl delete pods -l podlease.io/role=standby", good)
-		s.expectRollback(t, 2)
+		s.expectRollback(t, 2, crashing)
 	}},
 	"first-run-after-helm-fails": {recreate, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.prepare(t, helmFails, good)
-		s.expectRollback(t, 2)
+		s.expectRollback(t, 2, crashing)
+	}},
+	"cut-bad-configmap-then-fix": {rolling, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.deploy(t, 2, run{badConfigMap, 25 * time.Second})
+		s.expectQuickFix(t, 3)
+	}},
+	"cut-unready-asker-then-no-image": {asking, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.deploy(t, 2, run{neverReady, 25 * time.Second})
+		s.expectRollback(t, 3, withoutImage)
+	}},
+	"note-is-refused": {rolling, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.script = `kubectl() { [ $1 != annotate ] && command kubectl "$@"; }; ` + s.script
+		s.expectRollback(t, 2, crashing)
+		s.expectQuickFix(t, 3)
+	}},
+	"description-of-two-lines": {rolling, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.expectQuickFix(t, 2)
+		s.prepare(t, helmUpgrade+" --description 'Fix the cart\nIt lost items.' && podlease wait orders", good)
+		s.expectRollback(t, 3, crashing)
 	}},
 }
 
-// expectRollback deploys a release that crashes, and wants the script to go back to what prepare has deployed.
-func (s *shop) expectRollback(t *testing.T, version int) {
-	got := s.deploy(t, version, run{release: crashing})
+// expectRollback deploys a broken release, and wants the script to go back to what prepare has deployed.
+func (s *shop) expectRollback(t *testing.T, version int, broken release) {
+	got := s.deploy(t, version, run{release: broken})
 	orders, err := s.admin.AppsV1().Deployments(s.kubelet.namespace).Get(t.Context(), "orders", metav1.GetOptions{})
 	must(t, err)
 	g := NewWithT(t)
@@ -80,11 +102,11 @@ func (s *shop) expectRollback(t *testing.T, version int) {
 	g.Eventually(s.kubelet.workingVersion, 2*time.Minute, time.Second).WithArguments(t).Should(Equal(1), got.output)
 }
 
-// expectQuickFix wants a good release to be deployed before a wait could reach its default timeout.
+// expectQuickFix wants a good release to be deployed before a wait could give a verdict on a lasting fault.
 func (s *shop) expectQuickFix(t *testing.T, version int) {
 	got := s.deploy(t, version, run{release: good})
 	t.Logf("the script exits with %d after %v", got.code, got.took)
-	if got.code != 0 || s.kubelet.workingVersion(t) != version || got.took > 5*time.Minute {
+	if got.code != 0 || s.kubelet.workingVersion(t) != version || got.took > 3*time.Minute {
 		t.Fatalf("want version %d to work soon, and exit code 0:\n%s", version, got.output)
 	}
 }

@@ -28,7 +28,7 @@ spec:
       annotations:
         checksum/config: {{ sha256sum .Values.config }}
         {{- if ne .Values.release "without-podlease" }}
-        podlease.io/mode: worker
+        podlease.io/mode: {{ eq .Values.strategy "asking" | ternary "ask" "worker" }}
         {{- end }}
         {{- if eq .Values.strategy "gated" }}
         podlease.io/readiness: active
