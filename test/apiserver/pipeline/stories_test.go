@@ -6,6 +6,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/podlease/podlease/internal/cmdline/exit"
+
 	. "github.com/onsi/gomega"
 )
 
@@ -35,18 +37,8 @@ var stories = map[string]story{
 		s.prepare(t, "kubectl wait deployment/orders --for=jsonpath={.status.unavailableReplicas}=2 --timeout=5m", good)
 		s.expectQuickFix(t, 3)
 	}},
-	"helm-fails-then-crash": {gated, func(t *testing.T, s *shop) {
-		s.install(t)
-		s.expectQuickFix(t, 2)
-		s.kubelet.watchGoodPods()
-		s.prepare(t, helmFails, neverReady)
-		s.prepare(t, "until kubectl get pods -l release=never-ready,podlease.io/role=active -o name | grep .; "+
-			"do sleep 1; done", good)
-		got := s.deploy(t, 3, run{release: crashing})
-		if s.kubelet.lostLastGoodPod() || s.kubelet.workingVersion(t) != 2 {
-			t.Fatalf("want a Pod of version 2 at all times, and at work in the end:\n%s", got.output)
-		}
-	}},
+	"helm-fails-then-crash":  {gated, crashInTrialOf(helmFails)},
+	"gating-goes-then-crash": {gated, crashInTrialOf(helmUpgrade + " --set ungated=true")},
 	"podlease-comes-with-a-crash": {recreate, func(t *testing.T, s *shop) {
 		s.prepare(t, helmInstall+" && kubectl rollout status deployment/orders", withoutPodlease)
 		s.expectRollback(t, 2, crashing)
@@ -90,23 +82,59 @@ var stories = map[string]story{
 		s.prepare(t, helmUpgrade+" --description 'Fix the cart\nIt lost items.' && podlease wait orders", good)
 		s.expectRollback(t, 3, crashing)
 	}},
+	"cut-unschedulable-then-fix": {gated, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.deploy(t, 2, run{unschedulable, 8 * time.Second})
+		s.expectFix(t, 3, 5*time.Minute)
+	}},
+	"migrated-by-hand-then-crash": {recreate, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.expectQuickFix(t, 2)
+		s.prepare(t, helmUpgrade, crashing)
+		got := s.deploy(t, 3, run{release: crashing})
+		if got.verdict != exit.ReleaseFailed || s.templateVersion(t) != "3" {
+			t.Fatalf("want a failed release, and no rollback past the one that was made by hand:\n%s", got.output)
+		}
+	}},
+}
+
+// crashInTrialOf runs the script with a crashing release during the trial that a command has begun.
+func crashInTrialOf(upgrade string) func(*testing.T, *shop) {
+	return func(t *testing.T, s *shop) {
+		s.install(t)
+		s.expectQuickFix(t, 2)
+		s.kubelet.watchGoodPods()
+		s.prepare(t, upgrade, neverReady)
+		s.prepare(t, "until kubectl get pods -l release=never-ready,podlease.io/role=active -o name | grep .; "+
+			"do sleep 1; done", good)
+		got := s.deploy(t, 3, run{release: crashing})
+		if s.kubelet.lostLastGoodPod() || s.kubelet.workingVersion(t) != 2 {
+			t.Fatalf("want a Pod of version 2 at all times, and at work in the end:\n%s", got.output)
+		}
+	}
+}
+
+func (s *shop) templateVersion(t *testing.T) string {
+	orders, err := s.admin.AppsV1().Deployments(s.kubelet.namespace).Get(t.Context(), "orders", metav1.GetOptions{})
+	must(t, err)
+	return orders.Spec.Template.Labels["version"]
 }
 
 // expectRollback deploys a broken release, and wants the script to go back to what prepare has deployed.
 func (s *shop) expectRollback(t *testing.T, version int, broken release) {
 	got := s.deploy(t, version, run{release: broken})
-	orders, err := s.admin.AppsV1().Deployments(s.kubelet.namespace).Get(t.Context(), "orders", metav1.GetOptions{})
-	must(t, err)
 	g := NewWithT(t)
-	g.Expect(orders.Spec.Template.Labels).To(HaveKeyWithValue("version", "1"), got.output)
+	g.Expect(s.templateVersion(t)).To(Equal("1"), got.output)
 	g.Eventually(s.kubelet.workingVersion, 2*time.Minute, time.Second).WithArguments(t).Should(Equal(1), got.output)
 }
 
 // expectQuickFix wants a good release to be deployed before a wait could give a verdict on a lasting fault.
-func (s *shop) expectQuickFix(t *testing.T, version int) {
+func (s *shop) expectQuickFix(t *testing.T, version int) { s.expectFix(t, version, 3*time.Minute) }
+
+func (s *shop) expectFix(t *testing.T, version int, within time.Duration) {
 	got := s.deploy(t, version, run{release: good})
 	t.Logf("the script exits with %d after %v", got.code, got.took)
-	if got.code != 0 || s.kubelet.workingVersion(t) != version || got.took > 3*time.Minute {
+	if got.code != 0 || s.kubelet.workingVersion(t) != version || got.took > within {
 		t.Fatalf("want version %d to work soon, and exit code 0:\n%s", version, got.output)
 	}
 }

@@ -30,7 +30,7 @@ spec:
         {{- if ne .Values.release "without-podlease" }}
         podlease.io/mode: {{ eq .Values.strategy "asking" | ternary "ask" "worker" }}
         {{- end }}
-        {{- if eq .Values.strategy "gated" }}
+        {{- if and (eq .Values.strategy "gated") (not .Values.ungated) }}
         podlease.io/readiness: active
         {{- end }}
     spec:
