@@ -108,7 +108,7 @@ func TestNoSequenceOfReleasesEndsWithoutAWorkingPod(t *testing.T) {
 	var running sync.WaitGroup // -parallel would allow only one sequence for each core, although they mostly wait
 	for name, s := range told {
 		running.Go(func() { t.Run(name, func(t *testing.T) { s.tell(t, c.newShop(t, name, s.strategy)) }) })
-		time.Sleep(3 * time.Second) // so many starts of Helm at once would starve the controllers
+		time.Sleep(8 * time.Second) // so many starts of Helm at once would starve the controllers
 	}
 	running.Wait()
 }
