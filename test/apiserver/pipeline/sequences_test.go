@@ -42,7 +42,10 @@ const (
 	gated    strategy = "gated"
 	recreate strategy = "recreate"
 	rolling  strategy = "rolling"
-	asking   strategy = "asking" // rolling, with the mode ask
+
+	// These have the mode ask.
+	asking      strategy = "asking"
+	gatedAsking strategy = "gated-asking"
 )
 
 // run is one run of the script.

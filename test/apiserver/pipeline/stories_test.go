@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -70,6 +71,17 @@ var stories = map[string]story{
 		s.deploy(t, 2, run{neverReady, 25 * time.Second})
 		s.expectRollback(t, 3, withoutImage)
 	}},
+	"cut-unready-gated-asker-then-fix": {gatedAsking, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.deploy(t, 2, run{neverReady, 25 * time.Second})
+		s.expectQuickFix(t, 3)
+	}},
+	"helm-fails-by-hand-then-crash": {rolling, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.expectQuickFix(t, 1)
+		s.prepare(t, helmFails, withoutImage)
+		s.expectRollback(t, 2, crashing)
+	}},
 	"note-is-refused": {rolling, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.script = `kubectl() { [ $1 != annotate ] && command kubectl "$@"; }; ` + s.script
@@ -90,6 +102,8 @@ var stories = map[string]story{
 	"migrated-by-hand-then-crash": {recreate, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.expectQuickFix(t, 2)
+		withoutRevision := strings.Replace(s.script, helmUpgrade, helmUpgrade+" --unknown-flag", 1)
+		s.shell(t, withoutRevision, 2, run{release: good})
 		s.prepare(t, helmUpgrade, crashing)
 		got := s.deploy(t, 3, run{release: crashing})
 		if got.verdict != exit.ReleaseFailed || s.templateVersion(t) != "3" {

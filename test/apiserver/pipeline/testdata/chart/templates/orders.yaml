@@ -13,7 +13,7 @@ spec:
   {{- if eq .Values.strategy "recreate" }}
   replicas: 1
   strategy: {type: Recreate}
-  {{- else if eq .Values.strategy "gated" }}
+  {{- else if hasPrefix "gated" .Values.strategy }}
   replicas: 2
   minReadySeconds: 10
   strategy: {rollingUpdate: {maxUnavailable: 1}}
@@ -28,9 +28,9 @@ spec:
       annotations:
         checksum/config: {{ sha256sum .Values.config }}
         {{- if ne .Values.release "without-podlease" }}
-        podlease.io/mode: {{ eq .Values.strategy "asking" | ternary "ask" "worker" }}
+        podlease.io/mode: {{ hasSuffix "asking" .Values.strategy | ternary "ask" "worker" }}
         {{- end }}
-        {{- if and (eq .Values.strategy "gated") (not .Values.ungated) }}
+        {{- if and (hasPrefix "gated" .Values.strategy) (not .Values.ungated) }}
         podlease.io/readiness: active
         {{- end }}
     spec:
