@@ -82,6 +82,12 @@ var stories = map[string]story{
 		s.prepare(t, helmFails, withoutImage)
 		s.expectRollback(t, 2, crashing)
 	}},
+	"no-image-then-helm-fails-then-crash": {recreate, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.deploy(t, 2, run{withoutImage, time.Second})
+		s.prepare(t, helmFails+" && podlease wait orders", good) // as if a run were cancelled in a hook
+		s.expectRollback(t, 3, crashing)
+	}},
 	"note-is-refused": {rolling, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.script = `kubectl() { [ $1 != annotate ] && command kubectl "$@"; }; ` + s.script
