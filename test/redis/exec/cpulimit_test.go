@@ -25,8 +25,8 @@ func (l cpuLimit) set(millicores int) {
 	Expect(os.WriteFile(string(l), fmt.Append(nil, millicores*100), 0)).To(Succeed())
 }
 
-// prefer gives the cgroup the highest weight. On a busy machine, it would otherwise get less than even a
-// small limit allows, and never reach it.
+// prefer gives the cgroup the highest weight, so that only its limit slows it down. On a busy machine, it would
+// otherwise never reach a small limit, and a command with the lowest priority could wait for seconds.
 func (l cpuLimit) prefer() {
 	GinkgoHelper()
 	group, quota := filepath.Split(string(l))
@@ -62,6 +62,7 @@ func newCPULimit(millicores int) cpuLimit {
 		quota := filepath.Join(group, version.file)
 		if _, err := os.Stat(quota); err == nil {
 			inherited, _ := os.ReadFile(filepath.Join(version.mount, version.file)) // as in a container
+			cpuLimit(quota).prefer()
 			if millicores > 0 {
 				cpuLimit(quota).set(millicores)
 			} else if len(inherited) > 0 && unicode.IsDigit(rune(inherited[0])) {
@@ -140,7 +141,6 @@ while :; do echo "nice $(nice)" >>"$LOG"; done`
 			c.expectReady(ctx)
 			if busy {
 				limit.set(100)
-				limit.prefer()
 				DeferCleanup(limit.set, 1000) // or the end takes long
 				Expect(os.WriteFile(c.log+".busy", nil, 0o600)).To(Succeed())
 			}
