@@ -214,8 +214,8 @@ func (s *shop) deploy(t *testing.T, version int, r run) result {
 
 func (s *shop) shell(t *testing.T, script string, version int, r run) result {
 	config := good
-	if r.release == badConfigMap {
-		config = badConfigMap
+	if r.release == badConfigMap || r.release == cutsOffRedis {
+		config = r.release
 	}
 	values := fmt.Sprintf("{strategy: %s, version: %d, release: %s, config: %s}", s.strategy, version, r.release, config)
 	must(t, os.WriteFile(filepath.Join(s.dir, "values.yaml"), []byte(values), 0o600))

@@ -95,6 +95,15 @@ func (k *kubelet) workingVersion(t *testing.T) (version int) {
 	return version
 }
 
+// activeRelease returns the release of the Pod that has the label active, or nothing.
+func (k *kubelet) activeRelease() release {
+	pods, _ := k.pods.Pods(k.namespace).List(labels.Set{annotations.Role: annotations.RoleActive}.AsSelector())
+	if len(pods) == 0 {
+		return ""
+	}
+	return release(pods[0].Labels["release"])
+}
+
 func (k *kubelet) crashHolder() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -179,7 +188,7 @@ func (k *kubelet) runApp(a *app, now time.Time) {
 		if a.exits++; a.exits > 1 {
 			a.startsAt = now.Add(min(10*time.Second<<(a.exits-2), 5*time.Minute))
 		}
-	case !asked && a.pod.DeletionTimestamp == nil:
+	case !asked && a.pod.DeletionTimestamp == nil && k.config() != cutsOffRedis:
 		return
 	}
 	k.holder, a.activeSince, a.restsUntil = nil, time.Time{}, now.Add(5*time.Second)
@@ -190,13 +199,22 @@ func (k *kubelet) elect(now time.Time) {
 	standbys := slices.DeleteFunc(slices.Collect(maps.Values(k.apps)), func(a *app) bool {
 		return a.runsSince.IsZero() || a.pod.DeletionTimestamp != nil || now.Before(a.restsUntil)
 	})
-	config, err := k.configMaps.ConfigMaps(k.namespace).Get("orders")
-	if k.holder != nil || len(standbys) == 0 || err != nil {
+	config := k.config()
+	if k.holder != nil || len(standbys) == 0 || config == "" || config == cutsOffRedis {
 		return
 	}
 	a := slices.MaxFunc(standbys, func(a, b *app) int { return a.rank() - b.rank() })
 	k.holder, a.activeSince = a, now
-	a.fails = a.release == crashing || release(config.Data["config"]) == badConfigMap
+	a.fails = a.release == crashing || config == badConfigMap
+}
+
+// config returns what the ConfigMap says, or nothing if it does not exist.
+func (k *kubelet) config() release {
+	config, err := k.configMaps.ConfigMaps(k.namespace).Get("orders")
+	if err != nil {
+		return ""
+	}
+	return release(config.Data["config"])
 }
 
 func (a *app) rank() int {

@@ -30,7 +30,8 @@ const (
 	withoutImage  release = "without-image"
 	badConfigMap  release = "bad-configmap" // each app that starts exits, also that of an old Pod
 	unschedulable release = "unschedulable"
-	neverReady    release = "never-ready" // its liveness probe makes the trial last for four minutes
+	neverReady    release = "never-ready"    // its liveness probe makes the trial last for four minutes
+	cutsOffRedis  release = "cuts-off-redis" // its ConfigMap stands for a NetworkPolicy that all Pods get
 
 	withoutPodlease release = "without-podlease"
 )
@@ -109,9 +110,15 @@ func TestNoSequenceOfReleasesEndsWithoutAWorkingPod(t *testing.T) {
 
 	c := startCluster(t)
 	var running sync.WaitGroup // -parallel would allow only one sequence for each core, although they mostly wait
+
+	turn := time.Tick(8 * time.Second) // so many starts of Helm at once would starve the controllers
 	for name, s := range told {
-		running.Go(func() { t.Run(name, func(t *testing.T) { s.tell(t, c.newShop(t, name, s.strategy)) }) })
-		time.Sleep(8 * time.Second) // so many starts of Helm at once would starve the controllers
+		running.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				<-turn
+				s.tell(t, c.newShop(t, name, s.strategy))
+			})
+		})
 	}
 	running.Wait()
 }

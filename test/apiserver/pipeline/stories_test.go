@@ -66,6 +66,11 @@ var stories = map[string]story{
 		s.deploy(t, 2, run{badConfigMap, 25 * time.Second})
 		s.expectQuickFix(t, 3)
 	}},
+	"cut-without-redis-then-fix": {gated, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.deploy(t, 2, run{cutsOffRedis, 8 * time.Second})
+		s.expectQuickFix(t, 3)
+	}},
 	"cut-unready-asker-then-no-image": {asking, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.deploy(t, 2, run{neverReady, 25 * time.Second})
@@ -125,8 +130,7 @@ func crashInTrialOf(upgrade string) func(*testing.T, *shop) {
 		s.expectQuickFix(t, 2)
 		s.kubelet.watchGoodPods()
 		s.prepare(t, upgrade, neverReady)
-		s.prepare(t, "until kubectl get pods -l release=never-ready,podlease.io/role=active -o name | grep .; "+
-			"do sleep 1; done", good)
+		NewWithT(t).Eventually(s.kubelet.activeRelease, 2*time.Minute, time.Second).Should(Equal(neverReady))
 		got := s.deploy(t, 3, run{release: crashing})
 		if s.kubelet.lostLastGoodPod() || s.kubelet.workingVersion(t) != 2 {
 			t.Fatalf("want a Pod of version 2 at all times, and at work in the end:\n%s", got.output)
