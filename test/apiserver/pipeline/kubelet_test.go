@@ -57,6 +57,9 @@ type kubelet struct {
 	needsGood bool // a Pod of a good release must exist from now on
 	lostGood  bool
 	full      bool // no further Pod of a good release fits, until a crashing release comes
+
+	nextStop   time.Duration // how long the app takes to stop after the next term
+	stopsUntil time.Time     // the lease stays held, although no Pod is active
 }
 
 // app is the app container of a Pod, with its sidecar.
@@ -108,6 +111,12 @@ func (k *kubelet) crashHolder() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.holder.fails = true
+}
+
+func (k *kubelet) slowDownNextStop(to time.Duration) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.nextStop = to
 }
 
 func (k *kubelet) fillMachine() {
@@ -191,6 +200,7 @@ func (k *kubelet) runApp(a *app, now time.Time) {
 	case !asked && a.pod.DeletionTimestamp == nil && k.config() != cutsOffRedis:
 		return
 	}
+	k.stopsUntil, k.nextStop = now.Add(k.nextStop), 0
 	k.holder, a.activeSince, a.restsUntil = nil, time.Time{}, now.Add(5*time.Second)
 }
 
@@ -200,7 +210,8 @@ func (k *kubelet) elect(now time.Time) {
 		return a.runsSince.IsZero() || a.pod.DeletionTimestamp != nil || now.Before(a.restsUntil)
 	})
 	config := k.config()
-	if k.holder != nil || len(standbys) == 0 || config == "" || config == cutsOffRedis {
+	held := k.holder != nil || now.Before(k.stopsUntil)
+	if held || len(standbys) == 0 || config == "" || config == cutsOffRedis {
 		return
 	}
 	a := slices.MaxFunc(standbys, func(a, b *app) int { return a.rank() - b.rank() })

@@ -1,6 +1,8 @@
 package pipeline_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -71,6 +73,17 @@ var stories = map[string]story{
 		s.deploy(t, 2, run{cutsOffRedis, 8 * time.Second})
 		s.expectQuickFix(t, 3)
 	}},
+	"slow-stop-then-no-image": {gated, func(t *testing.T, s *shop) {
+		must(t, os.WriteFile(filepath.Join(s.dir, "chart", "values.yaml"), []byte("grace: 180"), 0o600))
+		s.install(t)
+		s.kubelet.watchGoodPods()
+		s.kubelet.slowDownNextStop(150 * time.Second)
+		s.deploy(t, 2, run{crashing, 3 * time.Second})
+		NewWithT(t).Eventually(s.kubelet.activeRelease, time.Minute, time.Second).Should(BeEmpty())
+		if got := s.deploy(t, 3, run{withoutImage, 20 * time.Second}); s.kubelet.lostLastGoodPod() {
+			t.Fatalf("Kubernetes has deleted the last good Pod:\n%s", got.output)
+		}
+	}},
 	"cut-unready-asker-then-no-image": {asking, func(t *testing.T, s *shop) {
 		s.install(t)
 		s.deploy(t, 2, run{neverReady, 25 * time.Second})
@@ -85,6 +98,12 @@ var stories = map[string]story{
 		s.install(t)
 		s.expectQuickFix(t, 1)
 		s.prepare(t, helmFails, withoutImage)
+		s.expectRollback(t, 2, crashing)
+	}},
+	"history-fails-too-then-crash": {recreate, func(t *testing.T, s *shop) {
+		s.install(t)
+		s.expectQuickFix(t, 1)
+		s.prepare(t, helmFails+" && kubectl annotate --overwrite deployment/orders last-seen=", withoutImage)
 		s.expectRollback(t, 2, crashing)
 	}},
 	"no-image-then-helm-fails-then-crash": {recreate, func(t *testing.T, s *shop) {

@@ -35,6 +35,7 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: default # envtest has no admission plugin that sets it
+      terminationGracePeriodSeconds: {{ .Values.grace | default 30 }}
       containers:
       - name: app
         image: 127.0.0.1:1/orders:{{ .Values.version }}
