@@ -75,6 +75,7 @@ var stories = map[string]story{
 	}},
 	"slow-stop-then-no-image": {gated, func(t *testing.T, s *shop) {
 		must(t, os.WriteFile(filepath.Join(s.dir, "chart", "values.yaml"), []byte("grace: 180"), 0o600))
+		s.script = strings.Replace(s.script, "seq 60", "seq 180", 1) // as the guide says
 		s.install(t)
 		s.kubelet.watchGoodPods()
 		s.kubelet.slowDownNextStop(150 * time.Second)
