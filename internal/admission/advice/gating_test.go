@@ -86,6 +86,34 @@ func TestADaemonSetWithOnlyAProbeOfTheRoleIsAccepted(t *testing.T) {
 	}
 }
 
+func TestAProbeOfTheRoleIsNotRefusedWhereNoOldPodWaitsForANewOne(t *testing.T) {
+	plain, probing := template("inject", "false"), probingRole(deployment(1, nil)).Spec.Template
+	for _, c := range []struct {
+		machines          int
+		unavailable, want string
+	}{
+		{3, "1", "refused"}, {3, "66%", "refused"}, {3, "67%", "silent"}, {3, "3", "silent"}, {1, "1", "silent"},
+		{0, "1", "refused"}, {0, "100%", "silent"},
+	} {
+		stored := fill(t, &appsv1.DaemonSet{ObjectMeta: named, Spec: appsv1.DaemonSetSpec{Template: plain}},
+			"{spec: {updateStrategy: {rollingUpdate: {maxUnavailable: %s}}}, status: {desiredNumberScheduled: %d}}",
+			c.unavailable, c.machines)
+		written := stored.DeepCopy()
+		written.Spec.Template = probing
+		if got := outcome(stored, written, "never end"); got != c.want {
+			t.Errorf("a DaemonSet with %d Pods and maxUnavailable %s: %s, want %s", c.machines, c.unavailable, got, c.want)
+		}
+	}
+
+	for replicas, want := range map[int32]string{2: "silent", 3: "refused"} {
+		byHand := &appsv1.StatefulSet{ObjectMeta: named, Spec: appsv1.StatefulSetSpec{Replicas: &replicas, Template: probing}}
+		byHand.Spec.UpdateStrategy.Type = appsv1.OnDeleteStatefulSetStrategyType
+		if got := outcome(nil, byHand, "forever"); got != want {
+			t.Errorf("an ordered StatefulSet with OnDelete and %d replicas: %s, want %s", replicas, got, want)
+		}
+	}
+}
+
 func TestAProbeOfTheRoleIsNoProbeOfTheApp(t *testing.T) {
 	const words = "a Pod whose app hangs stays active"
 	if got := outcome(nil, probingRole(deployment(1, nil)), words); got != "warned" {
