@@ -47,6 +47,9 @@ type world struct {
 	shared    string
 	// stopSignal is that of the app's image.
 	stopSignal string
+	// revisions has the templates that Kubernetes keeps, by their numbers. The webhook may fail to read them.
+	revisions      map[int64]corev1.PodTemplateSpec
+	revisionsError error
 
 	// podlease cannot see these. parts are the containers that the owner has checked.
 	network string
@@ -175,6 +178,25 @@ func (w world) List(_ context.Context, list client.ObjectList, _ ...client.ListO
 		for _, p := range w.policies {
 			l.Items = append(l.Items, *p)
 		}
+	case *appsv1.ReplicaSetList:
+		for number, template := range w.revisions {
+			meta := w.ownedMeta()
+			meta.Annotations = map[string]string{"deployment.kubernetes.io/revision": fmt.Sprint(number)}
+			l.Items = append(l.Items, appsv1.ReplicaSet{ObjectMeta: meta, Spec: appsv1.ReplicaSetSpec{Template: template}})
+		}
+		return w.revisionsError
+	case *appsv1.ControllerRevisionList:
+		for number, template := range w.revisions {
+			revision := appsv1.ControllerRevision{ObjectMeta: w.ownedMeta(), Revision: number}
+			revision.Data.Raw = must(json.Marshal(map[string]any{"spec": map[string]any{"template": template}}))
+			l.Items = append(l.Items, revision)
+		}
+		return w.revisionsError
 	}
 	return nil
+}
+
+func (w world) ownedMeta() metav1.ObjectMeta {
+	owner := metav1.NewControllerRef(w.workload(), appsv1.SchemeGroupVersion.WithKind(w.kind))
+	return metav1.ObjectMeta{Namespace: namespace, OwnerReferences: []metav1.OwnerReference{*owner}}
 }

@@ -4,14 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/podlease/podlease/internal/admission/podplan"
 )
 
 // This file is about the clients whose addresses the forwarder replaces by a Pod's.
-
-const addressLost podplan.FindingKind = "client-address-lost"
 
 // hiddenClients finds a Service that keeps the addresses of its clients. At the app's own number, only the
 // clients of a standby pass the forwarder.
@@ -64,7 +60,7 @@ func (w Workload) hiddenClientsOfHost(c Cluster) (out []podplan.Finding) {
 			"hostPort %d keeps the addresses of its clients, but the forwarder gives them a private address, "+
 				"so the app's address rules could admit each client", number))...)
 	}
-	return out
+	return sparingRollbacks(out)
 }
 
 const inEachService = ", and do the same for each other Service"
@@ -90,21 +86,4 @@ func (w Workload) forwardedHostPorts() (numbers []int32) {
 		}
 	}
 	return numbers
-}
-
-// NeedsRevisions reports whether the webhook should call [Write.AddRevision]: the update forwards one more
-// hostPort, so it is refused unless it is a rollback.
-func (u Write) NeedsRevisions() bool {
-	isNew := func(number int32) bool { return !slices.Contains(u.Stored.forwardedHostPorts(), number) }
-	return u.Stored.Object != nil && slices.ContainsFunc(u.Written.forwardedHostPorts(), isNew)
-}
-
-// AddRevision notes an earlier Pod template of the stored workload. The write may return to its hostPorts.
-func (u *Write) AddRevision(template corev1.PodTemplateSpec) {
-	earlier := u.Stored
-	earlier.Template = template
-	earlier.Outline = podplan.OutlineOf(earlier.pod())
-	for _, number := range earlier.forwardedHostPorts() {
-		u.earlierHostPorts = append(u.earlierHostPorts, hostPortName(number))
-	}
 }

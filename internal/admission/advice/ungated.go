@@ -39,7 +39,7 @@ func (w Workload) clientsOfUnreadyApps(c Cluster) (out []podplan.Finding) {
 		out = append(out, ofService(s.Name, false,
 			foundWith(remedies, getsClients, w.Setting(annotations.Readiness), s.Name))...)
 	}
-	return out
+	return sparingRollbacks(out)
 }
 
 // namesOfUnreadyApps finds the headless ones. The Pods may need these names to find each other.
