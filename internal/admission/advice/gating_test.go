@@ -93,7 +93,7 @@ func TestAProbeOfTheRoleIsNotRefusedWhereNoOldPodWaitsForANewOne(t *testing.T) {
 		unavailable, want string
 	}{
 		{3, "1", "refused"}, {3, "66%", "refused"}, {3, "67%", "silent"}, {3, "3", "silent"}, {1, "1", "silent"},
-		{0, "1", "refused"}, {0, "100%", "silent"},
+		{0, "1", "silent"}, {0, "0", "silent"},
 	} {
 		stored := fill(t, &appsv1.DaemonSet{ObjectMeta: named, Spec: appsv1.DaemonSetSpec{Template: plain}},
 			"{spec: {updateStrategy: {rollingUpdate: {maxUnavailable: %s}}}, status: {desiredNumberScheduled: %d}}",
