@@ -55,6 +55,12 @@ func TestSidecarLearnsHowLongTheHookOfAServerSleeps(t *testing.T) {
 		"podlease adds its own":   {keys: []string{"on-delete", "drain"}},
 		"a fast hand-over":        {hook: runs("sleep", "5"), keys: []string{"on-delete", "step-down"}},
 		"a worker":                {hook: sleeps, keys: []string{"mode", "worker"}},
+
+		// The forwarder lets the signal wait for a sixth of its own wait, and then begins to count down to its resets.
+		"a short forward-wait": {hook: runs("sleep", "5"), keys: []string{"forward-wait", "12s"}, want: "2s"},
+		"a sleep within it":    {hook: sleeps, keys: []string{"forward-wait", "12s"}, want: "1s"},
+		"little grace is left": {hook: runs("sleep", "29"), keys: []string{"forward-wait", "12s"}, want: "29s"},
+		"a long forward-wait":  {hook: runs("sleep", "10"), keys: []string{"forward-wait", "2m"}, want: "10s"},
 	} {
 		p := pod(append([]string{"mode", "server"}, tc.keys...)...)
 		p.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 8080}}

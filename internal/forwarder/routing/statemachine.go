@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/podlease/podlease/internal/forwarder/protocol"
+	"github.com/podlease/podlease/internal/forwarder/spec"
 	"github.com/podlease/podlease/internal/lease/term"
 	"github.com/podlease/podlease/internal/lease/timing"
 )
@@ -59,9 +60,6 @@ type Decision struct {
 
 // Passing is the forwarder's Report.Passing. open says that it has a connection to the app.
 func (d Decision) Passing(open bool) bool { return open || d.Route.Target.Opens() }
-
-// maxFinishWait bounds how long the open requests of an app that stops may delay a new connection.
-const maxFinishWait = 10 * time.Second
 
 // StateMachine follows the orders of the sidecar, at the times of a term.Schedule.
 type StateMachine struct {
@@ -127,7 +125,7 @@ func (m *StateMachine) Apply(now time.Duration, order protocol.Order) {
 		m.overdueAt = timing.Never
 	}
 	if !hadEnded {
-		m.signalDueAt = now + min(term.RequestWait(order.PreStopSleep, order.Grace), m.finishWait()/2)
+		m.signalDueAt = now + min(term.RequestWait(order.PreStopSleep, order.Grace), spec.SignalWait(m.maxWait))
 	}
 }
 
@@ -139,16 +137,14 @@ func (m *StateMachine) ends() bool {
 // Waits records that a new connection waits. The first one counts, even if its client gives up or is refused.
 func (m *StateMachine) Waits(now time.Duration) {
 	if m.ends() {
-		m.overdueAt = min(m.overdueAt, now+m.finishWait())
+		m.overdueAt = min(m.overdueAt, now+spec.FinishWait(m.maxWait))
 	}
 }
-
-func (m *StateMachine) finishWait() time.Duration { return min(maxFinishWait, m.maxWait/3) }
 
 // SignalWaits records that the app's stop signal still waits for a request. Until then, the app takes new
 // requests on its open connections, so their time to finish counts from the end of that wait.
 func (m *StateMachine) SignalWaits(now time.Duration) {
-	m.overdueAt = max(m.overdueAt, min(now, m.signalDueAt)+m.finishWait())
+	m.overdueAt = max(m.overdueAt, min(now, m.signalDueAt)+spec.FinishWait(m.maxWait))
 }
 
 // HurryAfter returns how long a new connection waits for an app that may accept it already.

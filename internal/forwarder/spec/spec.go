@@ -47,6 +47,12 @@ const WaitAllowed = "a duration from 100ms to 10m, such as 30s"
 // ValidWait checks how long a new connection may wait.
 func ValidWait(d time.Duration) bool { return d >= 100*time.Millisecond && d <= 10*time.Minute }
 
+// FinishWait returns how long the open requests of an app that stops may delay a new connection.
+func FinishWait(maxWait time.Duration) time.Duration { return min(10*time.Second, maxWait/3) }
+
+// SignalWait returns how long the app's stop signal may wait for requests before [FinishWait] begins.
+func SignalWait(maxWait time.Duration) time.Duration { return FinishWait(maxWait) / 2 }
+
 // Port is one forwarded port. The webhook writes it into the forwarder's flag --port.
 type Port struct {
 	Name   string
