@@ -23,6 +23,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/podlease/podlease/internal/base/processes"
+
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 )
@@ -147,8 +149,10 @@ var _ = Describe("A forged admission review", func() {
 		senders.Wait()
 		AddReportEntry("slowest admission during the flood", slowest.String())
 		for _, r := range runningReplicas() {
-			AddReportEntry("peak resident memory", residentKiB(r.process.PID()))
-			Expect(kibibytes(residentKiB(r.process.PID()))).To(BeNumerically("<", 128<<10))
+			// At the chart's limit, the kernel drops the pages of the program's file, and kills only for the others.
+			peak := kibibytes(residentKiB(r.process.PID())) - kibibytes(processes.Status(r.process.PID(), "RssFile"))
+			AddReportEntry("peak resident KiB without files", peak)
+			Expect(peak).To(BeNumerically("<", 128<<10))
 		}
 	})
 })
